@@ -1,4 +1,9 @@
-"""The outermost group of commands, which turns every error into one sentence and an exit code."""
+"""The outermost group of commands, which turns every error into one sentence and an exit code.
+
+`cli/app.py` makes `Application` the class of the program's Typer group, so every command line passes through
+`Application.main`. `failures` chooses an error's sentence and exit code. `advice` completes the commands that a message
+recommends with options that the user has typed, such as `--cloud`.
+"""
 
 import copy
 import sys
@@ -22,7 +27,8 @@ JSON = "--json"
 class Application(Group):
     """Commands that end with exit code 0 (success), 2 (a user error) or 1 (any other failure)."""
 
-    #: The table of contents: panel -> a command's name -> the command, and its line in the help.
+    #: The table of contents: a panel's title -> a command's name -> (the command, its line in the help).
+    #: `cli/app.py` sets it.
     contents: ClassVar[Mapping[str, Mapping[str, tuple[Any, str]]]] = {}
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
@@ -60,17 +66,24 @@ class Application(Group):
         windows_expand_args: bool = True,
         **extra: Any,
     ) -> Any:
-        """Run a command line, with `--verbose` at any position."""
+        """Run a command line, with `--verbose` at any position, and exit with the command's code.
+
+        The parameters are those of Click's `main`. If `standalone_mode` is false, the code is returned instead.
+        """
         # Both flags are read before Typer parses the line, because they also apply to the parser's own errors.
         words = list(sys.argv[1:] if args is None else args)
+        # Words after `--` are arguments, even if they look like options.
         before_separator = words[: words.index("--")] if "--" in words else words
         verbose = VERBOSE in before_separator
         as_json = JSON in before_separator
+        # `--json` stays in the line, because the commands declare it themselves.
         words = [word for word in before_separator if word != VERBOSE] + words[len(before_separator) :]
-        # The command sets this variable. It is reset only after an error was reported, whose advice needs it.
+        # A command sets `RUNNING` to its Click context when it starts. The variable is reset only after an error was
+        # reported, because the error's advice takes the typed options from that context.
         running_token = advice.RUNNING.set(None)
         verbose_token = console.IS_VERBOSE.set(verbose)
         try:
+            # Within `enter_command`, the Python API's messages name options, and not Python's keywords.
             with enter_command():  # with `standalone_mode` false, Typer leaves errors and the exit to us
                 returned = super().main(words, prog_name, complete_var, False, windows_expand_args, **extra)
         except Exception as error:
@@ -94,13 +107,18 @@ class Application(Group):
 
 
 def report(error: Exception, *, verbose: bool, as_json: bool) -> int:
-    """Print what went wrong, and return the exit code."""
+    """Print what went wrong, and return the exit code.
+
+    With `as_json`, the error is also printed as the command's JSON document.
+    """
     if verbose:
         console.note("".join(traceback.format_exception(error)).rstrip())
+    # A missing package or a throttled request to AWS is replaced by a clearer error.
     error = failures.explained(error)
     sentence = failures.sentence_of(error)
     if as_json:
         console.emit({"error": {"code": failures.code_of(error), "message": advice.completed(sentence)}})
+    # An error that is not `expected` may be a bug, so its sentence points to the traceback.
     console.error(sentence if verbose or failures.expected(error) else f"{sentence} (--verbose shows a traceback)")
     return failures.exit_code(error)
 

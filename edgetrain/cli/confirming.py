@@ -16,17 +16,20 @@ from edgetrain.errors import UsageError
 if TYPE_CHECKING:
     from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 
+#: The option `--yes` of the commands that use `confirm_worse`: `models promote` and `models rollout`.
 WorseOption = Annotated[
     bool, typer.Option("--yes", help="Do not ask before replacing a better version, or one with another interface.")
 ]
+#: The option `--yes` of the commands that start or schedule a training whose result may be promoted.
 InterfaceOption = Annotated[
     bool, typer.Option("--yes", help="Confirm a change of interface, if the result is promoted.")
 ]
 
 
 def confirm_worse(comparison: "Comparison") -> None:
-    """Ask whether to replace a version although it is better, or has another interface.
+    """Ask whether to replace the version in use, although the new one is worse or has another interface.
 
+    `comparison.other_version` is the version in use. The Python API has already printed a change of interface.
     Without a terminal, nothing is asked and the command continues.
 
     Raises:
@@ -44,7 +47,7 @@ def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:
     """Ask whether the result of a run or a training may go live with another interface.
 
     Returns:
-        The answer, or True for `--yes`. None if there is no terminal to ask in.
+        The answer, or True for `--yes`. None if there is no terminal to ask in, which leaves the run's input as it is.
     """
     if yes:
         return True
@@ -54,9 +57,14 @@ def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:
 
 
 def confirm_share(share: str) -> bool:
-    """Ask an owner whether the policy may share this. Without a terminal, the answer is no."""
+    """Ask a site's owner whether to add `share` to the site's policy. Without a terminal, the answer is no.
+
+    A *share* names a kind of information that may leave the site. `edgetrain site approve` asks for each one that the
+    program needs and the policy lacks.
+    """
     return _has_terminal() and typer.confirm(f'Add "{share}" to the shares of your policy?', err=True)
 
 
 def _has_terminal() -> bool:
+    # Questions go to standard error (`err=True`), so they also work while standard output is redirected.
     return sys.stdin.isatty() and sys.stderr.isatty()

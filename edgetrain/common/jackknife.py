@@ -7,6 +7,9 @@ computes the score n times, each time without one of the n clients. With these s
 
 and the interval uses Student's t with n - 1 degrees of freedom. That fits any metric, and needs no random numbers
 (docs/adr/0061-examples-keep-their-sides.md).
+
+Assessments of models, a detector's findings and a simulation's comparison with baselines use these intervals. A *row*
+is one example, and a *mask* has a boolean for each row, which is true for the rows to be scored.
 """
 
 import math
@@ -41,11 +44,12 @@ def compute_client_interval(
 def compute_margin(score: Callable[[Array], float], clients: Array, max_groups: int = 100) -> float:
     """Return half the width of the 95 % interval, without bounds.
 
-    `score` takes a mask of rows, and `clients` has the client of each row. More than `max_groups` clients are left out
-    in groups.
+    The arguments are those of `compute_client_interval`. With more than `max_groups` clients, they are dealt out to
+    that many groups, and each group takes the place of one client in the formula.
     """
     # Each row gets its client's number, counted from 0. Beyond `max_groups`, the numbers start again.
     groups = np.unique(clients, return_inverse=True)[1] % max_groups
+    # The degrees of freedom, n - 1 for n groups.
     freedom = int(groups.max())
     others = [score(groups != group) for group in range(freedom + 1)]
     # `np.var` divides by n, so this root is the standard error in the module's docstring.
@@ -53,8 +57,13 @@ def compute_margin(score: Callable[[Array], float], clients: Array, max_groups: 
 
 
 def compute_t_quantile(freedom: int) -> float:
-    """Return the 97.5 % quantile of Student's t, to a thousandth of its size, by its series around the normal one."""
+    """Return the 97.5 % quantile of Student's t with `freedom` degrees of freedom, which must be at least 1.
+
+    The relative error is at most about a thousandth.
+    """
     if freedom <= len(FIRST_QUANTILES):
         return FIRST_QUANTILES[freedom - 1]
+    # The Cornish-Fisher expansion around the normal quantile, in powers of 1 / freedom. It is too inexact for the few
+    # degrees that the table covers.
     terms = Z, (Z**3 + Z) / 4, (5 * Z**5 + 16 * Z**3 + 3 * Z) / 96, (3 * Z**7 + 19 * Z**5 + 17 * Z**3 - 15 * Z) / 384
     return float(sum(term / freedom**power for power, term in enumerate(terms)))

@@ -1,6 +1,9 @@
 """Choose the proxy for a request: the environment's (`https_proxy`) for the internet, and none for local hosts.
 
 A proxy could not reach an embedded cloud on this machine, or a camera in this network.
+
+The HTTP clients of devices and of the Python API use this module. `pools` is for code that uses urllib3, `urlopen` for
+code that uses the standard library, and `proxy_for` for any other library.
 """
 
 from functools import cache, partial
@@ -16,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def proxy_for(url: str) -> str | None:
-    """Return the proxy for a URL, or None if `no_proxy` names its host or the host is local.
+    """Return the proxy for a URL. Return None if none is set, `no_proxy` names the URL's host, or the host is local.
 
     Local hosts are this machine, private addresses (`192.168.1.20`) and names of a local network (`camera`,
     `camera.local`).
@@ -30,6 +33,7 @@ def proxy_for(url: str) -> str | None:
     if is_local or proxy_bypass(host):
         return None
     proxy = getproxies().get(parts.scheme)
+    # The variable may have only `host:port`, and urllib3 needs a scheme.
     return f"http://{proxy}" if proxy and "://" not in proxy else proxy
 
 
@@ -38,16 +42,19 @@ def pools(**settings: Any) -> "Callable[[str], PoolManager]":
 
     urllib3 itself does not use the environment's proxy.
     """
+    # There is one manager for each proxy, and one for direct requests, so that connections are reused.
     pool_by = cache(partial(_pool_by, **settings))
     return lambda url: pool_by(proxy_for(url))
 
 
 def _pool_by(proxy: str | None, **settings: Any) -> "PoolManager":
+    """Return a new manager of connections through `proxy`, or of direct connections if that is None."""
     import urllib3
 
     if proxy is None:
         return urllib3.PoolManager(**settings)
     parts = urlsplit(proxy)
+    # urllib3 does not send the user and the password of a proxy's URL by itself, so they become a header.
     account = f"{unquote(parts.username)}:{unquote(parts.password or '')}" if parts.username else None
     headers = urllib3.make_headers(proxy_basic_auth=account)
     return urllib3.ProxyManager(proxy, proxy_headers=headers, **settings)
@@ -55,6 +62,7 @@ def _pool_by(proxy: str | None, **settings: Any) -> "PoolManager":
 
 def urlopen(request: Request, timeout: float) -> Any:
     """Open a URL as `urllib.request.urlopen` does, but without a proxy if `proxy_for` returns none."""
+    # By default, an opener uses the environment's proxies. A `ProxyHandler` with an empty table turns that off.
     direct = [] if proxy_for(request.full_url) else [ProxyHandler({})]
     return build_opener(*direct).open(request, timeout=timeout)
 

@@ -7,6 +7,18 @@ over the examples, as boosted trees do.
 Two rules shape the JSON. It is part of the program's id, so a field that has its default is not written. And earlier
 devices and sites refuse unknown fields, so some newer ones are *stowed* in the free dictionary `preprocessing`.
 `TaskSpec` packs and unpacks them, and its users see ordinary fields.
+
+Building a task writes `task.json`. Clients, the server and predictors read it, and most of them know a task only by its
+`TaskSpec`. Further terms:
+
+- *Earlier* devices, sites and versions are those of earlier releases of Edgetrain, which may still be in use.
+- A *host* is any process that runs a program.
+- *Frozen layers* are first layers that are not trained, such as a pretrained *backbone*. *Features* are their output.
+- The *frozen model* is something else: the `model.tflite` that only predicts. The build makes a *template* of it, into
+  which a run's weights are copied.
+- An example's *steps* are its positions in time, if each has its own label. A *training step* is one batch.
+- A *solved* task is a network of frozen layers whose last layer a learner computes. A *standalone* learner, such as
+  boosted trees, has a model that is not a network.
 """
 
 from typing import Annotated, Any, Final, Literal, Self
@@ -57,13 +69,14 @@ INPUT_NAMES: Final = "input_names"
 X_RANGE: Final = "x_range"
 #: The key of `preprocessing` with a task's `input_kind` (`edgetrain.inputs`).
 INPUT_KIND: Final = "edgetrain_input"
-#: The name of features that are bytes times `FEATURE_STEP`. Rounds of such a program require it of their clients.
+#: The name of the `features` tensor if each of its values is a byte times `FEATURE_STEP`. A round of such a program
+#: requires clients that support this.
 ROUNDED_FEATURES: Final = "rounded_features"
 FEATURE_STEP: Final = 1 / 16
 #: The key of `preprocessing` that is true if a detector averages overlapping boxes, and does not search for peaks.
 AVERAGE_BOXES: Final = "average_boxes"
-#: Earlier devices and sites refuse unknown fields, so `task.json` has these in `preprocessing`,
-#: under their names with a prefix.
+#: Earlier devices and sites refuse unknown fields. So `task.json` has the `STOWED_FIELDS` of `TaskSpec`, and the
+#: `STOWED_RUN_DEFAULTS` of its `run_defaults`, in `preprocessing`, under their names with the prefix `STOWED`.
 STOWED: Final = "edgetrain_"
 STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
@@ -72,7 +85,8 @@ ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
 Thresholds = tuple[Annotated[float, Field(gt=0, lt=1)], ...]
 
-# Sentences for the user about a model that continues a version of a task that has changed since.
+# The type of the field `carried` in the records of runs and trainings. It has sentences for the user if the model
+# continues a version whose task has changed since.
 Carried = Annotated[
     tuple[str, ...],
     Field(
@@ -101,9 +115,9 @@ class TensorSpec(Contract):
 
 
 def find_steps(kind: Kind, label_shape: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the axes of an example's labels that are its steps or pixels.
+    """Return the shape of an example's steps or pixels, or () if the example has no label for each.
 
-    The last axis of numbers has their channels.
+    `label_shape` is the shape of one example's labels. For a regression, its last axis has the numbers of one step.
     """
     if kind == "regression":
         return label_shape[:-1]
@@ -157,14 +171,20 @@ class TaskSpec(Contract):
     task: Identifier
     title: str
     model: str
+    # The fixed number of examples in one call of the program. A larger batch takes several calls.
     program_batch: int = Field(ge=1)
+    # The input and the labels of one example.
     x: TensorSpec = Field(default=NO_INPUT, exclude_if=lambda tensor: tensor == NO_INPUT)
     y: tuple[TensorSpec, ...] = ()
+    # The tensors of a global model, including the `statistics`.
     weights: tuple[TensorSpec, ...]
+    # The names of the classes, or of the predicted numbers.
     labels: tuple[str, ...] = ()
     loss: LossName
     metrics: tuple[MetricName, ...] = ()
+    # How clients train, unless a run changes it.
     client: ClientSettings
+    # How data become inputs, under keys such as `TABLE_COLUMNS` and `INPUT_KIND`.
     preprocessing: dict[str, Any] = Field(default_factory=dict)
     frozen: tuple[FrozenWeight, ...] = ()
     kind: Kind = "classification"
@@ -198,6 +218,7 @@ class TaskSpec(Contract):
     @model_validator(mode="before")
     @classmethod
     def _with_its_plan(cls, document: Any) -> Any:
+        """Move a stowed `plan` out of `preprocessing`, to its own field."""
         return with_plan_unpacked(document) if isinstance(document, dict) else document
 
     @model_validator(mode="before")
@@ -218,6 +239,7 @@ class TaskSpec(Contract):
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
+        """Require `x` and `y`. If the task's trainer reads its own data, require that both are absent."""
         # `y` may be empty, but it has to be given.
         has_both = self.x != NO_INPUT and "y" in self.model_fields_set
         has_neither = self.x == NO_INPUT and not self.y
@@ -250,16 +272,18 @@ class TaskSpec(Contract):
 
     @property
     def has_table_defaults(self) -> bool:
-        """Return whether the task is like a generated network for tables.
+        """Return whether the task is like the networks that Edgetrain generates for tables.
 
-        The `client` settings of such a task also train well without a server.
+        The signs are that it reads a table, has no trainer or learner, and has `run_defaults` without a strategy. The
+        `client` settings of such a task also work for a client that trains without a server, so personal models and
+        baselines use them.
         """
         is_network = TABLE_COLUMNS in self.preprocessing and self.trainer is None and self.learner is None
         return is_network and self.run_defaults is not None and self.run_defaults.strategy is None
 
     @property
     def text_inputs(self) -> int:
-        """Return how many inputs are hashed words. Earlier devices and sites cannot compute them."""
+        """Return how many inputs are hashed words of text columns. Earlier devices and sites cannot compute them."""
         return count_buckets(self.preprocessing.get(TABLE_COLUMNS))
 
     @property
@@ -269,12 +293,15 @@ class TaskSpec(Contract):
 
     @property
     def has_fedsgd(self) -> bool:
-        """Return whether `fedsgd` is among the task's defaults."""
+        """Return whether `fedsgd` is among the task's defaults.
+
+        With FedSGD, each client takes a single step on all its examples in a round.
+        """
         return self.run_defaults is not None and self.run_defaults.fedsgd is not None
 
     @property
     def has_dp_sgd(self) -> bool:
-        """Return whether the task has defaults for runs that protect single examples: its own, or those of `Linear`."""
+        """Return whether the task has defaults for DP-SGD: its own, or those of the learner that solves it."""
         return self.is_solved or (self.run_defaults is not None and self.run_defaults.dp_sgd is not None)
 
     @property
@@ -284,7 +311,11 @@ class TaskSpec(Contract):
 
     @property
     def gradient_scale(self) -> float:
-        """Return the factor between the program's gradients and those of its loss."""
+        """Return the factor by which the program multiplies the gradients of its loss.
+
+        With a `label_scale`, it divides them by the labels' variance, so that it learns as if the labels were
+        standardised.
+        """
         return 1.0 if self.label_scale is None else 1 / self.label_scale.deviation**2
 
     @property
@@ -294,9 +325,9 @@ class TaskSpec(Contract):
 
     @property
     def reads_own_data(self) -> bool:
-        """Return whether the task's trainer has a `read`.
+        """Return whether the task's trainer has a function `read`, which makes a client's data from a folder.
 
-        Then `x` is `NO_INPUT`, `y` is empty, and `labels` and `metrics` may be.
+        Then `x` is `NO_INPUT` and `y` is empty. `labels` and `metrics` may be empty, too.
         """
         return self.trainer is not None and self.trainer.reads
 
@@ -304,7 +335,7 @@ class TaskSpec(Contract):
     def is_standalone(self) -> bool:
         """Return whether the model is a learner's own, such as a forest.
 
-        Then `weights` has only the first shapes of its tensors.
+        Such a model grows during a run, so `weights` has only the shapes with which its tensors start.
         """
         return self.learner is not None and self.learner.is_standalone
 
@@ -336,6 +367,7 @@ class TaskSpec(Contract):
         used = {*settings_read(self.trainer.takes), "strategy", "example_privacy"}
         if self.trainer.uses_sgd:
             used.add("optimizer")
+        # DP-SGD trains for a number of steps.
         if client.example_privacy is not None:
             used.add("steps")
         if client.full_batch or client.steps is not None:
@@ -363,15 +395,16 @@ class TaskSpec(Contract):
 
     @property
     def own_metrics(self) -> tuple[str, ...]:
-        """Return those of `metrics` that are functions of the task."""
+        """Return those of `metrics` that the task defines itself, as functions. Edgetrain computes the others."""
         known = {*METRICS, *(name for head in self.heads for name in head.metrics)}
         return tuple(name for name in self.metrics if SHORT_METRICS.get(name, name) not in known)
 
     @property
     def evaluated(self) -> tuple[str, ...]:
-        """Return the metrics, with the loss, whose values a trainer's `evaluate` returns.
+        """Return the names of the metrics, with the loss, whose values a trainer's `evaluate` returns.
 
-        Over several clients they are means.
+        Each client returns finished values, so the result over several clients is their mean. If the trainer also
+        `predicts`, Edgetrain computes the usual metrics from its answers, and those are not listed.
         """
         if self.trainer is None or self.loss != "own":
             return ()
@@ -379,12 +412,12 @@ class TaskSpec(Contract):
 
     @property
     def predicts(self) -> bool:
-        """Return whether the task has a trainer that returns its answers."""
+        """Return whether the task has a trainer whose `predict` returns the model's answers for examples."""
         return self.trainer is not None and self.trainer.predicts
 
     @property
     def parameters(self) -> int:
-        """Return the number of trainable parameters."""
+        """Return the number of values in `weights`. That includes the `statistics`, but not the frozen layers."""
         return sum(tensor.size for tensor in self.weights)
 
     @property
@@ -408,6 +441,7 @@ class TaskSpec(Contract):
 
         Earlier devices would refuse this field of `detector.json`, so only detectors that they do not get have it.
         """
+        # Only detectors on a large backbone have both properties.
         return limits.MAX_SLOW_INSTANCES if self.has_rounded_features and self.averages_boxes else None
 
     @property
@@ -428,7 +462,7 @@ class TaskSpec(Contract):
 
     @property
     def has_shaped_numbers(self) -> bool:
-        """Return whether it predicts numbers for each step or pixel. Earlier devices and sites cannot."""
+        """Return whether the model predicts numbers for each step or pixel. Earlier devices and sites cannot."""
         return self.kind == "regression" and bool(self.steps)
 
     @property
@@ -437,11 +471,14 @@ class TaskSpec(Contract):
         return tuple(tensor for tensor in self.weights if tensor.name not in self.statistics)
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
-        """Return the spec with other thresholds. `edgetrain.common.text.class_settings` parses a user's."""
+        """Return a copy with other thresholds. `edgetrain.common.text.class_settings` parses those that users type."""
         return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:
-        """Return the spec as a run with these settings trains it: without its learner, if DP-SGD trains that layer."""
+        """Return the spec as a run with these settings trains it.
+
+        A run with DP-SGD trains the last layer of a solved task by gradient steps, so the result then has no learner.
+        """
         # Only a run with DP-SGD has `scaling`.
         return self.model_copy(update={"learner": None}) if self.is_solved and settings.scaling is not None else self
 

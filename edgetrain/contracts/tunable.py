@@ -1,7 +1,11 @@
 """A trainer's own settings, and the figures that it reports.
 
-A *trainer* is a task's own Python code, which owners approve by its hash. Its file may declare settings in `tunable`,
-with their bounds or choices. A run can change these with `--set`, without a new approval.
+A *trainer* is a task's own Python code, which the owners of sites and devices approve by its hash. Its file may declare
+settings in `tunable`, with their bounds or choices. A run can change these with `--set`, without a new approval. The
+file may also list, in `train_metrics`, the names of *figures*: numbers that its training reports with each update.
+
+`models/runtime/trainers/declarations.py` reads the two variables. Both the server and each client check a run's values
+with `convert_values`.
 """
 
 import math
@@ -12,11 +16,13 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
 
-#: The variables of a trainer's file.
+#: The names of the two variables in a trainer's file.
 TUNABLE = "tunable"
 TRAIN_METRICS = "train_metrics"
+#: The form of a setting's or a figure's name, and the most settings, or figures, of one trainer.
 NAME_PATTERN: Final = r"^[A-Za-z_][A-Za-z0-9_-]{0,63}$"
 MAX_NAMES: Final = 30
+#: "Own" means that the trainer defines it, and not Edgetrain. `OwnValues` are settings by their names.
 OwnName = Annotated[str, Field(pattern=NAME_PATTERN)]
 OwnValue = bool | int | float | Annotated[str, Field(max_length=200)]
 OwnValues = Annotated[dict[OwnName, OwnValue], Field(max_length=MAX_NAMES)]
@@ -32,7 +38,7 @@ class Tunable(Contract):
 
     @property
     def words(self) -> str:
-        """Return the allowed values, for a sentence."""
+        """Return the allowed values in words, such as "a whole number from 1 to 8"."""
         if self.choices is not None:
             return f"one of {', '.join(map(str, self.choices))}"
         noun = "whole number" if self._is_whole else "number"
@@ -45,7 +51,7 @@ class Tunable(Contract):
     def convert(self, value: Any) -> OwnValue | None:
         """Return a value in the setting's own type, or None if it is not allowed.
 
-        Text is read as it is typed after `--set`.
+        The value may be text, as it is typed after `--set`: "3" can mean the number 3, and "true" the choice True.
         """
         number = _parse_number(value)
         for choice in self.choices or ():
@@ -56,6 +62,7 @@ class Tunable(Contract):
                 is_meant = choice == (value if isinstance(choice, str) else number)
             if is_meant:
                 return choice
+        # No choice matches. A setting with choices has no bounds, so it is refused here.
         if number is None or self.low is None or self.high is None or not self.low <= number <= self.high:
             return None
         if not self._is_whole:
@@ -67,7 +74,7 @@ def convert_values(values: Mapping[str, Any], declared: Mapping[str, Tunable]) -
     """Return the values of settings in their own types.
 
     Raises:
-        ValueError: one is not declared, or not allowed. The message begins with its name.
+        ValueError: a setting is not `declared`, or its value is not allowed. The message begins with its name.
     """
     converted = {}
     for name, value in values.items():
@@ -89,6 +96,7 @@ def describe_tunable(declared: Mapping[str, Tunable]) -> str:
 
 
 def _parse_number(value: Any) -> int | float | None:
+    """Return the finite number that a value is or spells. Return None for anything else, also for a boolean."""
     if isinstance(value, str):
         try:
             value = int(value) if value.strip().lstrip("+-").isdecimal() else float(value)

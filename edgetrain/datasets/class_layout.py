@@ -3,6 +3,19 @@
 Images, sounds and logs with one class for each file all go through `sort_files`. The usual layouts are
 `CLIENT/CLASS/FILE` and `CLASS/FILE`, perhaps below splits such as `train/` and `test/`. The modules in `labels/` also
 find classes in the files' names or in a table. Only `ClassFiles.find_damage` looks into the sorted files.
+
+The readers of these three kinds of data call it, both to import data and to generate a task. The terms:
+
+- A *split* is the data's own division into training, validation and test files.
+- The data *have owners* if their folders, or a table, name real clients. Otherwise the files are spread over generated
+  clients. The parameter `owner` means that all files are one client's, as at a site or on a device.
+- A `Found` is (path, split, folders): a file, the split whose folder contains it, and its other folders' names, from
+  the outermost. The *first folders* are the outermost of these.
+- A `Labelling` is one way to read the labels: from the folders, the names or a table. Its `labels` give each labelled
+  file its class, and perhaps a client and a split. Its `lack` describes the other files, for messages. A `LabelSearch`
+  chooses between the labellings.
+- `Remarks` collects notes for the user. `add` counts a case and names it, `name` only names it, and `state` adds a
+  plain sentence.
 """
 
 from collections import Counter
@@ -27,19 +40,20 @@ from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
 
-#: Clients of a data set that has no owners.
+#: The default number of generated clients for a data set that has no owners.
 CLIENTS: Final = 10
+#: The remark that names the first folders if all of them are read as one owner's.
 TOGETHER: Final = "Folders that are read together, with their subfolders as classes"
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClassFiles:
-    """The files that folders of classes hold.
+    """One kind of files that can be sorted into classes, such as images.
 
     Attributes:
-        noun: what messages call several of them.
-        example: the name of one.
-        endings: in lower case, with the dot.
+        noun: the plural by which messages call them, such as "images".
+        example: a file's name for messages, such as "image.jpg".
+        endings: their endings, in lower case, with the dot.
         find_damage: returns why a file cannot be read, or None.
         unsupported: the remark for each ending of similar files that are skipped.
         other_layout: what else an owner's folder may hold, for the end of a refusal.
@@ -71,17 +85,19 @@ class Sorted:
     client: str
     label: str
     split: Split | None
-    #: The folder of its client, also if all files are read for one owner.
+    #: The client that its folder or a table names, if any. It is kept also if all files are read for one `owner`.
     origin: str = ""
 
 
 @dataclass(frozen=True)
 class Layout:
-    """The files that are used, whether they have real clients, remarks about the other files, and the damaged files."""
+    """The result of `sort_files`: the files that are used, and what the user should know about them and the others."""
 
     files: list[Sorted]
+    #: False if the clients were generated, or if all files are one `owner`'s.
     has_owners: bool
     remarks: Remarks
+    #: The paths, within the folder, of the files that cannot be read.
     damaged: list[str]
     #: A sentence that says where the classes are.
     reason: str
@@ -136,6 +152,7 @@ def sort_files(
     found = find_splits(folder, paths, remarks)
     names = classes.names if classes else ()
     search = LabelSearch(folder, found, other_files, options or LabelOptions(), names, wanted.are_logs)
+    # `read_as_told` returns None unless the options name another place of the classes than the folders.
     labelling = search.read_as_told() or _choose_labelling(search, clients, owner, classes)
     _note_unused(search, labelling, wanted, remarks)
     owners = sorted({entry.client for entry in labelling.labels.values()} - {""})
@@ -143,6 +160,7 @@ def sort_files(
         # This may refuse a folder such as `test`, which could be a split as well as a client.
         _check_owners(folder, owners, remarks, are_one=owner is not None)
     has_owners = bool(owners) and clients is None and owner is None
+    # Without ids, each file below gets the `owner`, or else no client until the files are spread.
     ids = client_ids(owners, remarks) if has_owners else {}
     files = [
         Sorted(
@@ -169,6 +187,7 @@ def sort_files(
             default_clients = CLIENTS if has_splits else _count_default_clients(found)
             files = _spread_over_clients(files, clients or default_clients)
         _check_counts(folder, files, wanted)
+    # The explanation names only the classes of files that were kept.
     used = replace(labelling, labels={file.path: labelling.labels[file.path] for file in files})
     reason = _explain_labels(used, sorted({file.client for file in files}) if has_owners else [])
     unlabelled = sum(entry.path not in labelling.labels for entry in found)
@@ -176,7 +195,11 @@ def sort_files(
 
 
 def clients_for_classes(folder: Path, wanted: ClassFiles) -> int | None:
-    """Return a number of clients for folders of classes that have subfolders, too; otherwise None."""
+    """Return a default number of clients if the layout is `CLASS/SUBFOLDER/FILE`, and otherwise None.
+
+    `datasets/options.py` passes it on as `clients`, because that layout would otherwise be read as `CLIENT/CLASS/FILE`.
+    Data with splits do not need it: `_choose_labelling` recognises their classes by itself.
+    """
     found = find_splits(folder, _list_files(folder, wanted)[0], Remarks())
     if not _are_classes(found) or any(one.split is not None for one in found):
         return None
@@ -189,9 +212,10 @@ def _choose_labelling(
     """Return the labels of the folders, unless the search finds better ones. Refuse a detector's data."""
     folder = search.folder
     found = search.files
-    # Are the first folders clients, with the classes below them? For one owner's data, the task's classes show that.
-    # Without `clients`, splits or logs, any second level of folders does. Otherwise they are clients unless each has
-    # files of its own.
+    # `has_owners` is true if the first folders are clients, with the classes below them. There are three cases:
+    # - For one owner's data, the task's classes show which level has the classes.
+    # - Without `clients`, splits or logs, a second level of folders anywhere is enough.
+    # - Otherwise the first folders are clients, unless each of them directly contains files.
     if owner is not None:
         has_owners = classes is not None and are_classes_second(folder, {(*one.folders,) for one in found}, classes)
     elif clients is None and not search.are_logs and all(one.split is None for one in found):
@@ -202,7 +226,9 @@ def _choose_labelling(
     if search.are_logs or len({one.label for one in by_folders.labels.values()}) > 1:
         return search.choose(by_folders)
     # The folders give at most one class, so this may be a detector's data set.
-    has_boxes = not find_formats(folder).keys().isdisjoint(FORMATS)  # train/images/ looks like a class
+    # Its `train/images/` would look like a class. `FORMATS` are formats of files with boxes, and `other_format` returns
+    # a sentence about such a file, or None.
+    has_boxes = not find_formats(folder).keys().isdisjoint(FORMATS)
     labelling = by_folders if has_boxes else search.choose(by_folders)
     if labelling is by_folders and (other := other_format(folder)):
         raise DataFileInvalid(other)
@@ -229,6 +255,7 @@ def _note_unused(search: LabelSearch, labelling: Labelling, wanted: ClassFiles, 
 
 
 def _explain_labels(labelling: Labelling, owners: Sequence[str]) -> str:
+    """Return a sentence for the user that says where the classes were found, and names them and the clients."""
     classes = listed(labelling.list_classes())
     if labelling.labels_from != FOLDERS:
         clients = f", and the clients are {listed(owners)}" if owners else ""
@@ -239,6 +266,7 @@ def _explain_labels(labelling: Labelling, owners: Sequence[str]) -> str:
 
 
 def _check_counts(folder: Path, files: Sequence[Sorted], wanted: ClassFiles) -> None:
+    """Raise `DataFileInvalid` if a client, or the test split without a client, has more than `MAX_EXAMPLES` files."""
     client, count = Counter(one.client for one in files).most_common(1)[0]
     if count > MAX_EXAMPLES:
         raise DataFileInvalid(
@@ -248,9 +276,10 @@ def _check_counts(folder: Path, files: Sequence[Sorted], wanted: ClassFiles) -> 
 
 
 def _check_owners(folder: Path, owners: Sequence[str], remarks: Remarks, *, are_one: bool) -> None:
-    """Refuse a client's folder that may be a test set, and note one that resembles it.
+    """Refuse a client's folder that may be a test or validation split, and note one whose name only resembles that.
 
-    With `are_one`, all folders are read as one owner's, and a remark names them.
+    `owners` are the names of the clients' folders. A name such as `test` is refused. One that only contains such a word
+    gets a remark that it is trained on. With `are_one`, all folders are read as one owner's, and a remark names them.
     """
     splits = splits_among_classes(owners)
     for name in owners:
@@ -276,6 +305,7 @@ def _skip_damaged(
 
 
 def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -> str:
+    """Return why there are no files: the reasons for which they were skipped, or else the expected layout."""
     reasons = (*wanted.unsupported.values(), wanted.unreadable)
     if skipped := remarks.sentences(only=reasons):
         return ". ".join([f"no {wanted.noun} are left", *skipped])
@@ -301,15 +331,18 @@ def _list_files(folder: Path, wanted: ClassFiles) -> tuple[list[Path], list[Path
 
 
 def _are_classes(found: Sequence[Found]) -> bool:
-    """Return whether each first folder has files of its own, as that of a class has."""
+    """Return whether each first folder directly contains a file. A class's folder does, and a client's does not.
+
+    Names are compared in their `plain` form, which ignores letter case and extra spaces.
+    """
     with_files = {plain(names[0]) for _, _, names in found if len(names) == 1}
     return all(plain(names[0]) in with_files for _, _, names in found if names)
 
 
 def _in_two_splits(files: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
-    """Return the files for training and for testing.
+    """Return the files, each in either the training or the test split. A file without a split is for training.
 
-    Use the validation split as the test set if there is no test split.
+    The validation split becomes the test split if there is none, and is otherwise left out.
     """
     has_test = any(file.split is Split.TEST for file in files)
     kept = []

@@ -4,7 +4,18 @@ A table of examples needs its clock to choose the test set, and a log needs it t
 the same candidates, such as a date, a date with a time of day, `year` with `month`, or a counter of seconds. A table
 takes the first certain candidate. A log takes the finest, because that shows its rate (ADR 81).
 
-A *place* is a column's position. A *short date* is a period such as `2021-Q1`, or a date in digits such as `20210101`.
+`tables/row_times.py` calls `find_table_clock`, and the readers of logs call `find_log_clock`. The terms:
+
+- A *log* is a table of readings over time, and its measured columns are *channels*.
+- A *place* is a column's position, also called `at`. A *gap* is a cell without a value, which is NaN among numbers.
+- A *short date* is a period such as `2021-Q1`, or a date in digits such as `20210101`.
+- *A clock's name* is one that matches `NAME`, such as `time`, `timestamp` or `date`. Names are compared in their
+  `plain` form, which ignores letter case and extra spaces.
+- *Parts* are columns named `year`, `month`, `day`, `hour`, `minute` and `second` (`PARTS`).
+- A `Notation` is the way in which a column's first value is written. `Notation.detect` returns None if that is neither
+  a time nor a number.
+- `is_in_order` means that nearly all steps between one client's rows go in the same direction. `is_clock` requires two
+  of three signs: that order, a clock's name, and the size of Unix times. An even pace is also enough by itself.
 """
 
 import re
@@ -44,38 +55,38 @@ from edgetrain.inputs.tables.table import Table
 #: Dates that do not say when a row was recorded.
 BIRTHDAY: Final = re.compile(r"birth|\b(born|dob)\b")
 YEAR_NAME: Final = re.compile(r"years?|yr|yyyy|jahr")
-#: Further names under which digits may be dates.
+#: Names, in addition to `NAME` and `YEAR_NAME`, under which digits may be dates.
 DATE_NAME: Final = re.compile(
     r"(.*[ ._-])?(date|datum|ds|period|day|month|monat|quarter|week|year[ ._-]?month|yyyymm(dd(hh(mm)?)?)?)"
 )
-#: Under these names, `18` and `18.00.00` are times of day, too.
+#: In a log's columns with these names, values such as `18` and `18.00.00` (`SHORT_TIME`) are times of day, too.
 HOUR_NAMES: Final = ("time", "hour", "hr", "hh")
 SHORT_TIME: Final = re.compile(r"([01]?\d|2[0-4])(\.\d\d\.\d\d)?")
-#: The years that digits can stand for, and the first in a column that is named `year`.
-#: Other numbers count something else.
+#: Digits are a date only if their year is from `MIN_YEAR` to `MAX_YEAR`. In a column that is named as a year, the range
+#: begins at `MIN_NAMED_YEAR`.
 MIN_YEAR: Final = 1600
 MAX_YEAR: Final = 2100
 MIN_NAMED_YEAR: Final = 1000
 #: Numbers in a column that is named with such a unit, as `time_ms` is, are never dates.
 SMALL_UNITS: Final = ("min", "s", "ms", "us", "ns")
-#: The different values that show whether digits are dates, and the share of them that has to be valid.
+#: To decide whether digits are dates, at most this many different values are parsed, and this share must be valid.
 MAX_CHECKED_VALUES: Final = 200
 MIN_VALID_SHARE: Final = 0.9
 #: The fewest different values of a clock of years, and of digits without a date's name.
 MIN_DIFFERENT: Final = 8
-#: The rows that show whether dates have a time of their own.
+#: The number of first rows that are read to see whether a column's dates include a time of day.
 DATED_ROWS: Final = 100
 
 
 @dataclass(frozen=True)
 class ClockColumns:
-    """The columns that have a table's times together.
+    """The columns that together have a table's times.
 
     Attributes:
         places: their positions, from the coarsest to the finest.
-        names: their names, or the number of one that has none.
-        has_short_dates: whether they have periods without a day,
-            or dates in digits (`edgetrain.inputs.logs.short_dates`).
+        names: their names. A column without a name has its number, counted from 1.
+        has_short_dates: whether they have periods without a day, or dates in digits
+            (`edgetrain.inputs.logs.short_dates`).
     """
 
     places: tuple[int, ...]
@@ -91,6 +102,7 @@ class ClockColumns:
         """Return the table with the clock in one column, and that column's position. Short dates become ISO 8601."""
         place = self.places[0]
         if len(self.places) > 1:
+            # `join_columns` appends the joined column after the others.
             place = len(table.names)
             table = join_columns(table, self.name, self.places)
         return expand_short_dates(table, place, reads_digits=self.has_short_dates), place
@@ -138,6 +150,7 @@ class _Search:
     """Lists the possible clocks of a table. A log is known to have times, so weaker signs count in it."""
 
     def __init__(self, table: Table, taken: Collection[str], *, is_log: bool, clients: Array | None = None) -> None:
+        #: The first rows, on which most decisions are made.
         self.top = table.rows(slice(FIRST_ROWS))
         # A table may be sorted by anything, so only all of its rows show the order of a column.
         self._table = self.top if is_log else table
@@ -145,9 +158,10 @@ class _Search:
         self._clients = clients
         self._has_months = "month" in map(plain, table.names)
         others = {*map(plain, taken)}
+        #: The places of the columns without a name. In `taken`, such a column has its number, counted from 1.
         self._unnamed = [at for at, name in enumerate(table.names) if not name and str(at + 1) not in others]
-        #: The plain names of the columns without another role.
-        #: Those of a log without a name are left to `find_unnamed`.
+        #: The plain names of the columns without another role, by their places.
+        #: A log's columns without a name are left out, and only `find_unnamed` considers them.
         self._names = {
             at: name for at, name in enumerate(map(plain, table.names)) if name not in others and (name or not is_log)
         }
@@ -166,6 +180,7 @@ class _Search:
         yield from self._join_parts(takes_names=False)
         short = self._sort_dates([at for at in self._names if self._has_short_dates(at)])
         for place in self._names:
+            # A log's digits such as 20210101 would also pass as a counter. They are yielded last, as dates.
             if self._counts_time(place) and not (self._is_log and place in short):
                 yield self.describe(place)
         yield from self._join_parts(takes_names=True)
@@ -181,7 +196,7 @@ class _Search:
         return None
 
     def describe(self, *places: int) -> ClockColumns:
-        """Return the clock in these columns."""
+        """Return the `ClockColumns` for these places, after finding out whether they have short dates."""
         names = tuple(self.top.names[at] or str(at + 1) for at in places)
         if len(places) > 1:
             joined = join_columns(self.top, PLUS.join(names), places)
@@ -191,6 +206,7 @@ class _Search:
 
     def can_read(self, clock: ClockColumns) -> bool:
         """Return whether a task can name a clock's columns, and its first time is valid."""
+        # A task joins the names with plus signs, so a name that has one could not be separated again.
         if len(clock.names) > 1 and any(map(BETWEEN_COLUMNS.search, clock.names)):
             return False
         return Notation.detect(*clock.join(self.top)) is not None
@@ -201,7 +217,10 @@ class _Search:
         return sorted(recorded, key=lambda at: not NAME.fullmatch(self._names[at]))
 
     def _add_times_of_day(self, dates: list[int]) -> Iterator[ClockColumns]:
-        """Yield each column of dates, first with a column that has their time of day, if there is one."""
+        """Yield a clock for each column of dates. Before it, yield that column joined with one of times of day.
+
+        Only the first column with times of day is used. A log's dates that already include a time are not joined.
+        """
         times = [at for at in self._names if self._has_times_of_day(at)][:1] if dates else []
         for place in dates:
             if times and not (self._is_log and self._has_own_times(place)):
@@ -209,7 +228,10 @@ class _Search:
             yield self.describe(place)
 
     def _has_times_of_day(self, place: int) -> bool:
-        """Return whether a column has times of day. In a table, only a clock's name tells them from durations."""
+        """Return whether a column has times of day.
+
+        In a table it also needs a clock's name, because a duration may be written in the same way.
+        """
         name = self._names[place]
         if self._forms.get(place) == "time":
             return self._is_log or bool(NAME.fullmatch(name))
@@ -251,6 +273,7 @@ class _Search:
 
     def _has_short_dates(self, place: int) -> bool:
         """Return whether a column has periods, or digits that are valid dates and are named or ordered like dates."""
+        # The first value is neither a number nor a usual date, so it can only be a period such as `2021-Q1`.
         if place not in self._forms:
             return starts_with_short_date(self.top, place, reads_digits=False)
         name = self._names[place]
@@ -258,10 +281,11 @@ class _Search:
         if self._forms[place] != "number" or not self._has_dates_in_digits(place, is_named=is_named):
             return False
         values = self._table.numbers(place).values
-        # Larger numbers are more than a year, as 202101 and 20210101 are.
+        # Numbers above `MAX_YEAR` have further digits after the year, as 202101 and 20210101 do.
         if np.nanmax(values) > MAX_YEAR:
             return is_named or is_in_order(values, self._clients)
-        # In a table, a year is mostly a property, as that in which a car was built.
+        # These are plain years. In a table, they are usually a property, such as the year in which a car was built, so
+        # there they count only if the rows are in their order.
         return len(self._list_values(place)) >= MIN_DIFFERENT and (self._is_log or is_in_order(values, self._clients))
 
     def _has_dates_in_digits(self, place: int, *, is_named: bool) -> bool:
@@ -279,8 +303,10 @@ class _Search:
         if not is_named and (len(texts[0]) < len("20210101") or len(texts) < MIN_DIFFERENT):
             return False
         is_year = len(texts[0]) == len("2021")
+        # Four digits under another name may be any count, so they must also be consecutive, as years are.
         if is_year and not is_named_year and not _has_neighbours(self.top.numbers(place).values):
             return False
+        # Evenly spaced values, at most `MAX_CHECKED_VALUES`.
         checked = texts[:: len(texts) // MAX_CHECKED_VALUES + 1]
         first_year = MIN_NAMED_YEAR if is_named_year else MIN_YEAR
         return sum(_is_valid_date(text, first_year) for text in checked) >= MIN_VALID_SHARE * len(checked)
@@ -293,7 +319,8 @@ class _Search:
             return is_named and _are_times_of_table(name, self._table.numbers(place).values, self._clients)
         if self._forms.get(place) != "number":
             return self._forms.get(place) in ("time", "minutes")
-        if name in PARTS and self._has_months:  # it begins anew in every month
+        # Next to a column of months, one such as `day` is only a part of a date, and starts again and again.
+        if name in PARTS and self._has_months:
             return False
         return _are_times_of_log(self.top.names[place], self.top.numbers(place).values, is_named=is_named)
 
@@ -310,6 +337,7 @@ def _has_neighbours(values: Array) -> bool:
 
 
 def _is_valid_date(digits: str, first_year: int) -> bool:
+    """Return whether digits such as `20210101` are a date that exists, in the years from `first_year` to `MAX_YEAR`."""
     moment = parse_moment(expand_short_date(digits), day_first=False)
     return moment is not None and first_year <= moment.year <= MAX_YEAR
 
@@ -318,8 +346,8 @@ def _are_times_of_log(name: str, values: Array, *, is_named: bool) -> bool:
     """Return whether a log's numbers are times. A clock's name is enough, unless they count the rows."""
     has_unit = find_named_unit(name) is not None
     rows = np.flatnonzero(~np.isnan(values))  # `--missing 0` makes a gap of a counter's first value
-    # These numbers rise by 1 with each row. They are times only if they are Unix times, or if they have a clock's name
-    # and do not begin at 0 or 1 as row numbers do.
+    # Numbers that rise by 1 with each row, and have no unit in their name, may only count the rows. They are times if
+    # they are Unix times, or if they have a clock's name and do not begin at 0 or 1 as row numbers do.
     if len(rows) and np.array_equal(np.diff(clip_to_float32(values[rows])), np.diff(rows)) and not has_unit:
         return are_unix_times(values) or (is_named and values[rows[0]] - rows[0] > 1)
     # `TEMPERATURE` is the name `t`, which may also be a channel's, and so needs a further sign.
@@ -337,6 +365,6 @@ def _are_times_of_table(name: str, values: Array, clients: Array | None) -> bool
         return False
     if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):
         return True
-    order = np.argsort(values)  # shuffled times have an even pace
+    order = np.argsort(values)  # times in shuffled rows show their even pace only after sorting
     # Sorted numbers are always in order, so the name is withheld: they must have an even pace, or be Unix times.
     return is_clock("", values[order], None if clients is None else clients[order])

@@ -8,6 +8,11 @@ K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 
 check in when they like; a round invites more of them than it needs, because some drop out; and the server spreads a
 fleet's check-ins over time. Here no connection is kept open: the invitations follow from a draw that anybody can
 repeat.
+
+The functions only compute. The server calls them when it opens and seals a round (`server/rounds/`), and when a client
+asks for work (`server/api/rounds/get_next_task.py`). `opened` is the round's row in the state table, and all times are
+seconds since 1970. A ticket's `state` is GIVEN until its client answers, and then COUNTED or REFUSED. A client that
+works on a ticket sends *heartbeats*. A *sweep* is the periodic recount of a round's free seats.
 """
 
 import base64
@@ -22,6 +27,7 @@ from edgetrain.contracts import Availability, OpenRound, RunInput, TicketRow
 
 #: A device that is not charging does not train below this battery level.
 MIN_BATTERY: Final = 0.3
+#: Why a client does not train now (`find_reason_to_wait`).
 Reason = Literal["power", "network", "idle"]
 #: The head start of the clients that were drawn: this many check-in intervals, and at most this many seconds.
 HEAD_START_INTERVALS: Final = 2
@@ -29,8 +35,8 @@ MAX_HEAD_START_SECONDS: Final = 10
 #: A ticket frees its seat after this silence.
 #: It can be short, because the update of a client that comes back still counts.
 SILENT_SECONDS: Final = 1.5 * limits.HEARTBEAT_SECONDS
-#: A sweep reads all tickets of a round.
-#: The shortest time between two sweeps, and the average number of tickets read per second.
+#: A sweep reads all tickets of a round. These are the shortest time between two sweeps, and the most tickets that
+#: sweeps should read per second, on average. A large round is therefore swept less often.
 SWEEP_SECONDS: Final = 2
 SWEPT_TICKETS_PER_SECOND: Final = 300
 
@@ -59,18 +65,22 @@ def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool
     if now >= opened.opened_at + head_start:
         return True
     digest = hashlib.sha256(f"{opened.seed}/{opened.run_id}/{opened.round}/{client}".encode()).digest()
-    # Eight bytes of the hash are a uniform number below 2^64, so the factors before it are the chance to be drawn.
+    # Eight bytes of the hash are a uniform number below 2^64. So the chance to be drawn is `share`, which
+    # `compute_invited_share` has chosen, times the factor for a long pause.
     return int.from_bytes(digest[:8]) < opened.share * max(1, pause / head_start) * 2**64
 
 
 def is_lost(ticket: TicketRow, now: float) -> bool:
     """Return whether an unanswered ticket was handed back, or its client has sent no heartbeat for `SILENT_SECONDS`."""
+    # Handing a ticket back sets `seen_at` to 0, so that it counts as silent at once.
     seen_at = ticket.given_at if ticket.seen_at is None else ticket.seen_at
     return ticket.state == "GIVEN" and now - seen_at >= SILENT_SECONDS
 
 
 def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float) -> int:
     """Return how many seats can be given out again, because their tickets are lost, declined or refused."""
+    # After a round's training, it may be opened again for clients to measure its model. The two kinds of tickets are
+    # counted separately.
     relevant = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
     return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in relevant)
 
@@ -81,7 +91,10 @@ def compute_sweep_interval(opened: OpenRound) -> float:
 
 
 def derive_ticket_id(opened: OpenRound, client: str) -> str:
-    """Return the client's ticket for this round. It is the same at every request, and cannot be guessed."""
+    """Return the id of the client's ticket for this round.
+
+    It is the same at every request, and cannot be guessed without the round's secret.
+    """
     digest = hmac.digest(opened.secret.encode(), client.encode(), "sha256")
     return base64.urlsafe_b64encode(digest).rstrip(b"=").decode()
 

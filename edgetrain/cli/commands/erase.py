@@ -1,4 +1,9 @@
-"""`edgetrain data erase`: delete one client's examples and updates."""
+"""`edgetrain data erase`: delete one client's examples and updates.
+
+`Deployment.erase` does the work (`edgetrain/sdk/data/erasure/`). This module asks for the confirmation and prints the
+result. `cli/app.py` registers the command. Its parameters `deployment` and `as_json` are filled in from the common
+options, such as `--cloud` and `--json` (`cli/groups.py`).
+"""
 
 import sys
 from functools import partial
@@ -37,6 +42,7 @@ def erase(
     Models keep what they have learned from the client. The rounds in which it took part can no longer be recomputed.
     If the command is interrupted, run it again.
     """
+    # `confirm` is called before anything is deleted, and cancels the erasure by raising an error.
     document = deployment.erase(task, client, confirm=(lambda: None) if yes else partial(_ask, task, client))
     if as_json:
         console.emit(document)
@@ -54,6 +60,7 @@ def _ask(task: str, client: str) -> None:
 
     if not sys.stdin.isatty():
         raise UsageError("erasing needs a confirmation, and standard input is not a terminal: expected --yes")
+    # `task` may be the path of a task's file, and the question shows the name.
     question = f"Type {client} to delete this client's examples and updates of task {read_task_name(task)}"
     if typer.prompt(question, err=True).strip() != client:
         raise UsageError("the name does not match: nothing was deleted")
@@ -68,6 +75,8 @@ def _show(document: "ErasedDocument") -> None:
         f"erased client {document.client} of task {document.task}: "
         f"{counted(document.deleted_objects, 'object')} deleted"
     )
+    # Data sets that had the client are *retired*: no run can use them again. `dataset_id` is the task's current data
+    # set after the erasure, or None if it has none left.
     if document.dataset_id is not None:
         console.result(f"data set {document.dataset_id}, with {counted(document.clients, 'client')}")
     elif document.retired_datasets:
@@ -76,6 +85,7 @@ def _show(document: "ErasedDocument") -> None:
         console.result(f"run {run_id}: its update is deleted in {named_ranges('round', rounds)}")
     for training_id in document.trainings:
         console.result(f"training {training_id} used its examples")
+    # The last three loops concern only what earlier releases of Edgetrain have stored.
     for version in document.changed_versions:
         console.result(
             f"version {version}: test examples are removed from its files, "

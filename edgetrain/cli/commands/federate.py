@@ -1,6 +1,12 @@
 """`edgetrain federate`: start a federated run and follow it.
 
-`with_run_options` adds an option for each of `RunOptions`, and passes those that are set as `run_options`.
+`Deployment.federate` validates and starts the run, and `follow_started` prints its progress until it ends. Most of the
+command's options are not declared here:
+
+- `with_run_options` adds an option for each field of `RunOptions`, and passes those that are set as `run_options`.
+- `cli/groups.py` fills in `deployment` and `as_json` from the common options, such as `--cloud` and `--json`.
+
+`Layout` only arranges the help: first the examples and the `summary` of the usual options, then all options by topic.
 """
 
 from functools import partial
@@ -56,9 +62,11 @@ def federate(
 
     run = deployment.federate(
         task,
+        # The run's input as a JSON document, from `--input`.
         read_input(input_file),
         # A detached run may start with too few enrolled devices, and wait for them. A followed one is refused.
         require_enrolled=not detach,
+        # Called if the result would be promoted, and has other inputs or outputs than the live version.
         confirm=partial(confirm_change, yes=yes),
         **run_options,
     )

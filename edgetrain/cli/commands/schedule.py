@@ -1,8 +1,17 @@
 """`edgetrain schedule`: set, list, run, pause and remove schedules.
 
-The options decide what the command does. Any setting replaces the whole schedule. `--pause`, `--resume` and `--remove`
-each stand alone, `--now` makes an attempt at once, and without any of these the schedules are listed. A task may have
-one schedule that retrains and one that only measures; `--rounds 0` means the second.
+A *schedule* makes the cloud retrain or measure a task at an interval. An *attempt* is its work at one due time. The
+function RunSchedules makes the attempts, and this command only calls `Deployment.schedules` and prints the result. A
+task may have one schedule that retrains and one that only measures; `--rounds 0` means the second.
+
+The options decide what the command does:
+
+- Any setting, such as `--every` or a run's option, replaces the whole schedule.
+- `--pause`, `--resume` and `--remove` are *actions*. An action can be combined only with `--rounds 0`.
+- `--now` makes an attempt at once.
+- Without any of these, the schedules are listed.
+
+`with_run_options` adds an option for each field of `RunOptions`, and passes those that are set as `run_options`.
 """
 
 from typing import TYPE_CHECKING, Annotated, Any, Final
@@ -21,6 +30,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts.schedules import Attempt, ScheduleEntry
     from edgetrain.sdk.deployment import Deployment
 
+#: The parameters that the help shows in its first panel.
 USUAL: Final = (
     "every",
     "at",
@@ -35,6 +45,7 @@ USUAL: Final = (
     "resume",
     "remove",
 )
+#: The title of the panel with the command's other options. The run's options have their own panels, `RUN_TOPICS`.
 MORE: Final = "Roll-outs and central training"
 
 
@@ -85,11 +96,14 @@ def schedule(
     settings: dict[str, Any] = {"at": at, "total_epsilon": total_epsilon, "stages": stages, "wait": wait}
     settings |= {"central": central, "min_feedback": min_feedback, **run_options}
     typed = {"every": every, "monthly_dollars": monthly_dollars, "input": input_file, **settings}
+    # A flag that was not given is False, and has to count as None.
     typed |= {"central": central or None, "without_counts": without_counts or None, "yes": yes or None}
     is_evaluation = run_options.get("rounds") == 0
     actions = [name for name, is_given in (("--remove", remove), ("--pause", pause), ("--resume", resume)) if is_given]
-    if is_evaluation and (now or actions):  # it only chooses the schedule
+    # Together with an action or `--now`, `--rounds 0` only chooses between the two schedules, and is not a setting.
+    if is_evaluation and (now or actions):
         del typed["rounds"]
+    # The settings that were given, as the command line spells them, such as `--monthly-dollars`.
     given = [name_option(name) for name, value in typed.items() if value is not None]
     if actions and (given or now or actions[1:]):
         # The first other option that was given. If there is neither a setting nor a second action, it is `--now`.
@@ -103,10 +117,13 @@ def schedule(
                 f"{given[0]} sets a whole schedule, which needs --every and --monthly-dollars, "
                 "such as --every 7d --monthly-dollars 5"
             )
+        # The input of each attempt's run or training. The cloud cannot ask, so `--yes` is stored in it: a result may
+        # then go live although its inputs or outputs differ from those of the live version.
         document = read_input(input_file) | ({"accept_interface_change": True} if yes else {})
         entry = deployment.schedules.set(
             task, document, every=every, monthly_dollars=monthly_dollars, needs_counts=not without_counts, **settings
         )
+        # The document of `--input` can also make it a schedule that only measures, and `--now` has to run that one.
         is_evaluation = entry.schedule.purpose == "evaluate"
     if task is not None and pause:
         deployment.schedules.pause(task, evaluation=is_evaluation)
@@ -127,6 +144,7 @@ def schedule(
 
 
 def _describe_outcome(attempt: "Attempt") -> str:
+    """Return an attempt's outcome with its version and its reason, or its phase if it has not ended."""
     words = (attempt.outcome or attempt.phase).replace("needs_person", "needs a person").replace("_", " ")
     version = "" if attempt.version is None else f" (version {attempt.version})"
     why = f": {printable(attempt.why)}." if attempt.outcome and attempt.why else ""
@@ -135,6 +153,7 @@ def _describe_outcome(attempt: "Attempt") -> str:
 
 
 def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
+    """Print each schedule with its timing, what it has spent, and its latest attempts."""
     from edgetrain.common.text.durations import format_duration
     from edgetrain.federated.fleet.stage_plans import format_stage_options
     from edgetrain.server.reports.numbers import dollars
@@ -142,6 +161,7 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
     if not entries:
         console.note("There is no schedule: set one with `edgetrain schedule TASK --every 7d --monthly-dollars 5`.")
     for entry in entries:
+        # The schedule's row in the state table.
         row = entry.schedule
         does = "measures" if row.purpose == "evaluate" else "retrains"
         if row.architecture == "central":
@@ -158,9 +178,11 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
         epsilon = "" if row.total_epsilon is None else f"; epsilon {entry.epsilon:g} of {row.total_epsilon:g}"
         console.result(f"Spent: {dollars(entry.month_dollars)}{limit} this month{epsilon}.")
         for attempt in entry.attempts:
+            # The attempt's id is also that of its run. It is shown only for an attempt that has a cost.
             started = f" [{attempt.id}, {dollars(attempt.dollars)}]" if attempt.dollars else ""
             console.result(f"  {_format_minute(attempt.due_at)}  {_describe_outcome(attempt)}{started}")
 
 
 def _format_minute(at: str) -> str:
+    """Shorten a time in ISO 8601 to the form `2030-01-31 12:00`."""
     return at[:16].replace("T", " ")

@@ -1,4 +1,8 @@
-"""Formats metrics for the terminal."""
+"""Format metrics, and a run's privacy loss, for the terminal.
+
+The commands and displays that show rounds, versions, trainings and plans call these functions, and print the text. A
+`deviation` is the standard deviation of the noise that was added to a metric for differential privacy.
+"""
 
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
@@ -8,7 +12,10 @@ if TYPE_CHECKING:
 
 
 def shown(name: str, value: float, deviation: float | None = None) -> str:
-    """Return a metric's value with its unit: `95.0 %`, `3.21`. `deviation` is that of its noise."""
+    """Return a metric's value with its unit: `95.0 %` for a fraction, and otherwise a number such as `3.21`.
+
+    The metric's `name` decides the unit. The `deviation` is shown only for a fraction.
+    """
     from edgetrain.server.reports import numbers
 
     # Reports use non-breaking spaces and hyphens. A terminal gets the plain ones.
@@ -16,7 +23,7 @@ def shown(name: str, value: float, deviation: float | None = None) -> str:
 
 
 def decimal(value: float | None) -> str:
-    """Format a metric's value, usually with four decimals."""
+    """Format a metric's value without a unit, usually with four decimals. A missing value becomes `-`."""
     from edgetrain.common.text.figures import format_decimal
 
     return "-" if value is None else format_decimal(value)
@@ -28,7 +35,8 @@ def listed(metrics: Mapping[str, float], deviation: float | None = None, means: 
     Args:
         metrics: The values by name.
         deviation: The standard deviation of the noise that was added to them for privacy, if any.
-        means: The names of those that are means of the clients' values, which the text then says.
+        means: The names of the metrics that are means of the clients' own values. The text then ends with a remark
+            such as `; mean over clients`.
     """
     from edgetrain.contracts.metrics import means_words
 
@@ -38,7 +46,11 @@ def listed(metrics: Mapping[str, float], deviation: float | None = None, means: 
 
 
 def words_of(privacy: "PrivacyPlan") -> str:
-    """Describe the privacy loss of a private run, and its noise."""
+    """Describe the privacy loss of a private run, and its noise.
+
+    There are two epsilons. Selecting each round's clients at random strengthens the guarantee, but only against
+    observers who do not know the selection. `cohort_epsilon` holds for those who do, such as the operator.
+    """
     return (
         f"epsilon {privacy.epsilon:.3g} per client at delta {privacy.delta:g}, "
         f"with noise of {privacy.noise_multiplier:.3g} times the clip norm (epsilon {privacy.cohort_epsilon:.3g} for "

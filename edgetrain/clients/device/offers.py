@@ -3,6 +3,11 @@
 A device trusts the publisher's key, which it got at enrolment, and not the API. Two documents must be signed with it:
 the roll-out's *order*, which says which versions may run, and the version's *manifest*, which has the SHA-256 of each
 file. Orders are numbered, so that an old one cannot be replayed to bring back a withdrawn version.
+
+`models.py` calls `verify_offered_order` and then `verify_offer`, before it downloads anything. Both take the API's
+answer, a `DeviceModel`. Its `order` and `manifest` are `Signed`: JSON text with a signature. Its `version` and the URLs
+in `files` are not signed. So the API can only choose between the order's two versions: the new one, and the `previous`
+one for devices that the roll-out has not selected, or for all after a halt.
 """
 
 import base64
@@ -25,7 +30,7 @@ Document = TypeVar("Document", bound=Contract)
 
 @dataclass(frozen=True)
 class Order:
-    """A verified order."""
+    """A verified order, with the SHA-256 of its signed text."""
 
     body: RolloutOrder
     sha256: str
@@ -33,9 +38,10 @@ class Order:
 
 @dataclass(frozen=True)
 class Offer:
-    """A version that may run here."""
+    """A verified version that this device can run. Its files are not downloaded yet."""
 
     manifest: Manifest
+    #: The manifest's JSON, exactly as it was signed.
     manifest_body: bytes
     #: The files to download, with their URLs.
     files: tuple[tuple[FileEntry, str], ...]
@@ -49,17 +55,22 @@ class Offer:
 def verify_offered_order(offered: DeviceModel, task: str, publisher: PublicKey, seen: tuple[int, str]) -> Order:
     """Verify the order for an offered version.
 
-    `seen`: number and SHA-256 of the newest order that this device has followed.
+    Args:
+        offered: The API's answer.
+        task: The task whose model this device runs.
+        publisher: The key with which the order must be signed.
+        seen: The number and the SHA-256 of the newest order that this device has followed.
 
     Raises:
-        ReleaseRefused: it is not signed, is for another task, is older than the newest one,
-            or does not allow the version.
+        ReleaseRefused: the order is not signed, is for another task, or does not allow the version.
+        RolloutOutdated: the order is older than the one in `seen`. This is a subclass of `ReleaseRefused`.
     """
     order = _read(offered.order, RolloutOrder, publisher, "the order")
     digest = hashlib.sha256(offered.order.body.encode()).hexdigest()
     if order.task != task:
         raise ReleaseRefused(f"the order is for task {order.task}: expected {task}")
     seen_sequence, seen_digest = seen
+    # The same order may be offered again, but a different order with the same number is refused.
     if order.sequence < seen_sequence or (order.sequence == seen_sequence and digest != seen_digest):
         raise RolloutOutdated(
             f"version {offered.version} comes from order {order.sequence} of {order.ordered_at}, "
@@ -96,6 +107,7 @@ def select_device_files(manifest: Manifest) -> tuple[FileEntry, ...]:
         raise ReleaseRefused(why)
     wanted = {*list_needed_files(manifest), keys.LICENSE_FILE}
     entries = {entry.name: entry for entry in manifest.files if entry.name in wanted}
+    # The names become files in the version's folder, so a path or a hidden name is refused.
     if any(Path(name).name != name or name.startswith(".") for name in entries):
         raise ReleaseRefused(f"version {manifest.version} has an invalid file name")
     if (size := sum(entry.size for entry in entries.values())) > limits.DEVICE_MODEL_BYTES:
@@ -106,6 +118,7 @@ def select_device_files(manifest: Manifest) -> tuple[FileEntry, ...]:
 
 
 def _check_memory(manifest: Manifest, memory: int) -> None:
+    """Raise `ReleaseRefused` if the version needs more than `memory` bytes."""
     # The memory that the version needs, in MiB. A version that names none is accepted.
     needed = manifest.lineage.get(DEVICE_MEMORY)
     if isinstance(needed, int) and needed * limits.MIB > memory:
@@ -116,6 +129,7 @@ def _check_memory(manifest: Manifest, memory: int) -> None:
 
 
 def _files(manifest: Manifest, addresses: dict[str, str]) -> tuple[tuple[FileEntry, str], ...]:
+    """Pair each file that the device needs with its URL. `addresses` has the API's URLs by the files' names."""
     wanted = select_device_files(manifest)
     if missing := [entry.name for entry in wanted if entry.name not in addresses]:
         raise ReleaseRefused(f"the API returned no URL for {', '.join(missing)}")
@@ -128,6 +142,7 @@ def _read(signed: Signed, kind: type[Document], publisher: PublicKey, what: str)
     try:
         signature = base64.b64decode(signed.signature)
     except ValueError:
+        # Invalid base64 is refused below, as a wrong signature is.
         signature = b""
     if not is_signed(publisher, signature, body):
         raise ReleaseRefused(f"{what} is not signed by this device's publisher")

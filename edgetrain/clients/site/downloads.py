@@ -1,7 +1,14 @@
-"""Copy the operator's files into a site's inbox, with little memory, and in as many attempts as the link needs.
+"""Copy the operator's files into a site's store, with little memory, and in as many attempts as the link needs.
+
+The courier (`courier.py`) is the only caller. It downloads the files that a ticket names, such as the program and the
+global model, for the site's worker. Each is described by a `TaskFile`: its URL, its size and its SHA-256.
 
 The courier may be a Lambda function, whose time can end in the middle of a large file. So such a file is stored in
 parts as it arrives, and the next call continues after them. When all are there, they are checked and joined.
+
+A *piece* is the bytes of one read. A *part* is a stored object of several pieces, whose key has the file's SHA-256 and
+the part's offset. `StoredParts` lists the parts that follow each other without a gap from the file's start.
+`Transfers.until` is the time at which the courier has to stop.
 """
 
 import time
@@ -17,6 +24,8 @@ from edgetrain.errors import ApiUnavailable, ObjectNotFound, TransferUnfinished
 from edgetrain.storage.base import ObjectStore, put_pieces
 from edgetrain.storage.parts import StoredParts, delete_parts, part_key
 
+#: The message if the parts have disappeared: another call for the same file has joined them, and then deleted them.
+#: `TASK_FILE` is how messages name the file.
 TAKEN = f"other work has received {TASK_FILE} at the same time, and has taken its parts: the next attempt continues"
 
 
@@ -29,11 +38,13 @@ class Downloads:
         self._clock = clock
 
     def store(self, key: str, file: TaskFile, head: bytes = b"") -> None:
-        """Store `head` and then the file under `key`, if it has its SHA-256.
+        """Download a file, and store it under `key` if its content matches its SHA-256.
+
+        `head` is stored in front of the content. The courier uses it to put the worker's order before the weights.
 
         Raises:
             ApiUnavailable: the link is down, or the file has other content.
-            TransferUnfinished: the time is over. The next call continues.
+            TransferUnfinished: the time is over, or another call has deleted the parts. The next call continues.
         """
         if file.size <= limits.TRANSFER_PART_BYTES:
             pieces = verify_pieces(self._transfers.download(file.url, file.size), TASK_FILE, file.size, file.sha256)
@@ -47,9 +58,11 @@ class Downloads:
             if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
                 raise TransferUnfinished(f"{TASK_FILE} has arrived: the next attempt checks it")
             parts = StoredParts(self._store, prefix)
+            # The store now has fewer bytes than this call left there, so another call has deleted parts.
             if len(parts) < min(arrived, file.size):
                 raise TransferUnfinished(TAKEN)
         try:
+            # If the check fails, even after the last part, `put_pieces` stores nothing.
             put_pieces(self._store, key, chain([head], verify_pieces(parts, TASK_FILE, file.size, file.sha256)))
         except ObjectNotFound as error:
             raise TransferUnfinished(TAKEN) from error
@@ -59,8 +72,9 @@ class Downloads:
         delete_parts(self._store, prefix)
 
     def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> int:
-        """Store parts from `offset` on, and return where they end."""
+        """Download the file from byte `offset` on, store it as parts below `prefix`, and return the offset reached."""
         buffer = bytearray()
+        # From here on, `offset` is the position of the buffer's first byte in the file.
         start = offset
         try:
             for piece in self._transfers.download(file.url, file.size, offset):
@@ -77,6 +91,7 @@ class Downloads:
             # A short answer that ends early may be a proxy's error page, which must not be kept as a part.
             if may_be_message(start, end, file.size):
                 buffer.clear()
+            # Raises `ApiUnavailable` if the answer has ended before the file's end.
             require_whole(end, TASK_FILE, file.size, file.sha256)
         finally:
             # Also after an error, what has arrived is kept for the next call.

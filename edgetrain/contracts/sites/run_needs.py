@@ -1,6 +1,12 @@
-"""What a run has chosen at its start because its sites require it, and what it will take of their privacy budgets.
+"""The settings that a run gets because its sites require them, and what the run will spend of their privacy budgets.
 
-It follows from the sites' declarations (`declarations.py`), and is kept in the run's record and shown to the operator.
+Each site declares its requirements to the operator (`declarations.py`). When a run is planned or started,
+`server/validation/site_needs.py` derives a `SiteNeeds` from them. The run's record keeps it, and commands and reports
+show its `sentences`.
+
+A site may require *masks*, which means secure aggregation. It may also have a *budget*: the largest epsilon of
+differential privacy for a single example that all runs together may reach. Such a site requires DP-SGD, which
+`example_privacy` turns on.
 """
 
 from typing import Any
@@ -19,10 +25,12 @@ class BudgetUse(Contract):
     budget: float
     before: float
     after: float
+    # "all rounds" if the budget ends before the last round, and `after` is then the whole budget. "metrics" if it
+    # covers the training, but not the noisy metrics, which `after` then leaves out.
     lacks: str | None = Field(default=None, description="The part of the run for which the budget has no room.")
 
     def words(self) -> str:
-        """Describe the use, without the site's name."""
+        """Describe the use, as the end of a sentence that begins with "The privacy budget of" and the site's name."""
         lack = "" if self.lacks is None else f", and has no room for {self.lacks}"
         return f"goes from epsilon {self.before:.3g} to {self.after:.3g} of {self.budget:g}{lack}"
 
@@ -42,8 +50,9 @@ class SiteNeeds(Contract):
     )
 
     def filled_into(self, given: RunInput) -> RunInput:
-        """Return an input with the choices, in the fields that it leaves open."""
+        """Return a copy of the run's input with the chosen settings. Those that the user has given stay as they are."""
         chosen: dict[str, Any] = {}
+        # `model_fields_set` distinguishes the user's explicit False from the default.
         if self.masks_for and "secure_aggregation" not in given.model_fields_set:
             chosen["secure_aggregation"] = True
         if self.example_privacy is not None and given.example_privacy is None:
@@ -51,13 +60,14 @@ class SiteNeeds(Contract):
         return given.model_copy(update=chosen)
 
     def sentences(self) -> list[str]:
-        """Say what was chosen, and what the run spends."""
+        """Return sentences for the operator about the chosen settings, and about what the run spends."""
         lines = [f"Updates are masked, as required by {', '.join(self.masks_for)}."] if self.masks_for else []
         if self.example_privacy is not None:
             lines.append(
                 f"All sites train by DP-SGD, at an epsilon of at most {self.example_privacy.epsilon:g} per example. "
                 "That leaves room for as much training again; you can also give an epsilon (--example-epsilon)."
             )
+        # Sites with the same figures share one sentence.
         sites_by_use: dict[str, list[str]] = {}
         for use in self.budgets:
             sites_by_use.setdefault(use.words(), []).append(use.site)

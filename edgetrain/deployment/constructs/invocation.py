@@ -1,4 +1,8 @@
-"""A Step Functions state that invokes a Lambda function."""
+"""Create the Step Functions states that invoke Lambda functions.
+
+The CDK constructs of the state machines for runs, central trainings, promotions and sites use it, so that their states
+have the same form of request, time limit and retries. A `Retrier` is one entry of a state's `Retry` (`retries.py`).
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -11,7 +15,7 @@ from constructs import Construct
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.retries import TRANSIENT_RETRIERS, Retrier
 
-#: Time that a task waits after its function's own time-out, so that Lambda's error comes first.
+#: A state's time limit exceeds its function's by this much, so that Lambda's own error arrives first.
 TIMEOUT_MARGIN: Final = Duration.seconds(15)
 
 
@@ -43,6 +47,7 @@ def create_invoke_state(
         state,
         lambda_function=function.function,
         payload=sfn.TaskInput.from_object({**build_payload(request), **(constants or {})}),
+        # Step Functions wraps the function's reply in an object with metadata, under the key `Payload`.
         output_path="$.Payload" if keeps_reply else None,
         result_path=None if keeps_reply else sfn.JsonPath.DISCARD,
         retry_on_service_exceptions=False,  # `retriers` take the place of the CDK's default retrier

@@ -1,4 +1,12 @@
-"""Convert labels in arrays if an example has more than one class: several labels, numbers, or a class for each step."""
+"""Check and convert an array of labels, for tasks whose examples do not have just one class.
+
+`examples.py` calls one function for each such kind of task: `several_labels` for a multi-label task, `numbers` for a
+regression, and `classes_of_steps` if each *step* of an example, a point in time or a pixel, has its own class.
+
+In all of them, `y` has the user's labels with the examples on its first axis, `names` are the task's classes or
+predicted numbers, and `where` names the data in messages. Messages call an example a *sample*, and count from 0.
+NumPy's kinds "fiub" are floats, signed and unsigned integers, and booleans.
+"""
 
 from collections.abc import Sequence
 
@@ -11,7 +19,7 @@ from edgetrain.errors import DataFileInvalid
 
 
 def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.int32]:
-    """Return a column for each label, with 1 if an example has it, otherwise 0.
+    """Return [examples, names], with 1 if an example has that label, and otherwise 0.
 
     Raises:
         DataFileInvalid: there is another number of columns, or a value other than 0 and 1.
@@ -28,7 +36,7 @@ def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np
 
 
 def numbers(where: str, y: Array, names: Sequence[str], steps: tuple[int, ...] = ()) -> npt.NDArray[np.float32]:
-    """Return the learned numbers, [examples, *steps, names].
+    """Return a regression's labels, [examples, *steps, names]. `steps` is the shape of an example's steps, if any.
 
     Raises:
         DataFileInvalid: they have another shape, or a number is not finite.
@@ -47,7 +55,8 @@ def numbers(where: str, y: Array, names: Sequence[str], steps: tuple[int, ...] =
 def classes_of_steps(where: str, y: Array, names: Sequence[str], shape: tuple[int, ...]) -> npt.NDArray[np.int32]:
     """Return the class of each step, [examples, *shape].
 
-    `y` may have names, numbers, or a column for each class after the steps.
+    `shape` is that of an example's steps. `y` may have the classes' names or their numbers, or be one-hot, with a last
+    axis that has a column for each class.
 
     Raises:
         DataFileInvalid: there is another number of steps, or a label is not a class.
@@ -58,13 +67,16 @@ def classes_of_steps(where: str, y: Array, names: Sequence[str], shape: tuple[in
             return np.asarray(ones.argmax(-1), np.int32)
     if y.shape == (len(y), *shape, 1):
         y = y[..., 0]
+    # Valid one-hot labels were returned above. For values between 0 and 1, the advice is to use a regression.
     if y.shape == (len(y), *shape, len(names)) and y.dtype.kind == "f":
         advice = advise_on_fraction(y[(y != 0) & (y != 1)].max(initial=0))
         raise DataFileInvalid(f"{where}: y has a column for each class: expected a single 1 in each step{advice}")
     if y.shape != (len(y), *shape):
         raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected {[len(y), *shape]}, a class each")
+    # The kind "S" is byte strings.
     written = np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y
     classes = Classes(names)
+    # `wrong` is the flat index of the first label that is not a class, or None.
     numbers_found, wrong = classes.numbers_of(written.reshape(-1))
     if wrong is not None:
         sample, *step = np.unravel_index(wrong, y.shape)

@@ -3,6 +3,14 @@
 Usually each file is a log. If the task has several sensors, their files make one log together, such as `anna_acc.csv`
 and `anna_gyro.csv`. *Side files*, such as a README or a logger's metadata, are left out. The decision needs only each
 file's *head*: its header and its first rows.
+
+A *log* is a table of readings over time. Its measured columns are *channels*, and its column of times is the *clock*.
+The readers in `datasets/logs/` use this module for training data, and `encode.py` for predictions:
+`LogFolder.find_logs` groups the files, and `read_log` reads one group.
+
+A `Reading` says how the tables are written, such as their encoding. `Sensors.names` is empty unless the task has
+several sensors. `Remarks` collects notes for the user. Names of columns are compared in their `plain` form, which
+ignores letter case and extra spaces.
 """
 
 import re
@@ -24,10 +32,11 @@ from edgetrain.inputs.tables.headers import read_top_rows
 from edgetrain.inputs.tables.reading import Reading, build_table, find_layout, read_table
 from edgetrain.inputs.tables.table import Table
 
+#: The remark that names the side files.
 SIDE_FILES: Final = "Skipped side files, which lack the channels"
 #: A rate in a file's name, which may differ between the sensors of one recording.
 RATE: Final = re.compile(r"[ _-]*[0-9]+(\.[0-9]+)? ?hz", re.IGNORECASE)
-#: The sensor of a file that has the whole log.
+#: The key in `LogFiles`, in place of a sensor's name, of a file that has the whole log.
 WHOLE: Final = ""
 
 #: The files of one log, by sensor.
@@ -35,7 +44,10 @@ LogFiles = Mapping[str, Path]
 
 
 class LogFolder:
-    """Tables by their paths in a folder, and the first rows of each."""
+    """The tables in a folder, and a cache of their heads.
+
+    `files` maps each file's *name*, its path within the folder, to the path from which it is read.
+    """
 
     def __init__(self, files: Mapping[str, Path], reading: Reading) -> None:
         self.files = files
@@ -51,7 +63,7 @@ class LogFolder:
     def find_logs(self, sensors: Sensors, channels: Collection[str], remarks: Remarks) -> dict[str, LogFiles]:
         """Return the logs by their paths, and add the other files to the remarks.
 
-        `channels` are the task's, if it exists.
+        `channels` are the names of the task's channels, and are empty if there is no task yet.
 
         Raises:
             DataFileInvalid: a log has two files of one sensor.
@@ -67,7 +79,13 @@ class LogFolder:
         return logs or {name: {WHOLE: path} for name, path in self.files.items()}
 
     def _group_sensors(self, sensors: Sensors, remarks: Remarks) -> dict[str, LogFiles]:
+        """Return the logs of a task with several sensors.
+
+        A log is either one file that has all sensors, or a file for each sensor, with the sensor in its path. A group
+        that lacks a sensor is skipped with a remark.
+        """
         logs: dict[str, LogFiles] = {}
+        # A log's path -> a sensor -> the name of its file.
         groups = defaultdict[str, dict[str, str]](dict)
         for name, path in self.files.items():
             head = self.read_head(path)
@@ -90,9 +108,10 @@ class LogFolder:
         return dict(sorted(logs.items()))
 
     def _find_side_files(self, channels: Collection[str]) -> set[str]:
-        """Return the files that are clearly no logs.
+        """Return the names of the files that are clearly not logs.
 
-        One that only lacks a column, or is damaged, is refused when it is read.
+        These are empty files, a README that is not a table, and tables that are unlike the usual ones. A log that only
+        lacks a column, or is damaged, is not among them: it is refused when it is read.
         """
         if len(self.files) == 1:
             # A single file is always taken as a log, so that reading it says what is wrong.
@@ -131,7 +150,7 @@ def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
     path = PurePosixPath(name)
     # The longest name is tried first, in case it contains that of another sensor.
     for sensor in sorted(sensors, key=len, reverse=True):
-        # The name must not be part of a longer word: `acc` is not in `accel`, and `imu1` is not in `imu12`.
+        # `[^\W\d_]` is a letter, and `[^\W_]` a letter or a digit. The pattern also removes the separators before it.
         longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
         pattern = rf"[ ._-]*(?<![^\W\d_]){re.escape(sensor)}(?!{longer})"
         rest, count = re.subn(pattern, "", str(path.with_suffix("")), flags=re.IGNORECASE)
@@ -156,6 +175,7 @@ def list_measurements(head: Table) -> list[str]:
 
 
 def _has_readings(head: Table) -> bool:
+    """Return whether a table could be a log: it has a measured column, and enough rows for the shortest window."""
     return len(head) >= limits.MIN_WINDOW_SAMPLES and bool(list_measurements(head))
 
 
@@ -164,7 +184,10 @@ def _is_readme(name: str) -> bool:
 
 
 def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Table | None:
-    """Return a table with the columns that most logs have. Those with the task's channels come first."""
+    """Return a head with the columns that most logs have, or None if no head has readings.
+
+    A head that has all of the task's `channels` is preferred to a more frequent one that does not.
+    """
     counts = Counter(head.names for head in heads)
     # For each set of columns, the longest head comes last, and so stays.
     examples = {head.names: head for head in sorted(heads, key=len)}
@@ -177,6 +200,7 @@ def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Tab
 
 
 def _read_head(path: Path, reading: Reading) -> Table | None:
+    """Return a file's first rows, with columns renamed as the user has asked. Return None if it cannot be read."""
     try:
         layout = find_layout(path, reading)
         # Rows of another width would be refused, and the head only has to show the columns.

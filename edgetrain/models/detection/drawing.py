@@ -1,4 +1,8 @@
-"""Draw a detector's boxes, with their labels, on an image."""
+"""Draw a detector's boxes, with their labels, on an image.
+
+`edgetrain detect`, the commands for feedback, the demos and the Python API (`sdk/detection/public.py`) call `draw`.
+`Boxed` lets it take both a model's detections and the objects of a user's feedback.
+"""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Protocol
@@ -9,8 +13,10 @@ from PIL import Image, ImageDraw, ImageFont
 if TYPE_CHECKING:
     from edgetrain.inputs.images.decoding import Rgb
 
-#: Light colours of the Okabe-Ito palette, which suits all kinds of colour vision. Each class always has the same one.
+#: Light colours of the Okabe-Ito palette, which suits all kinds of colour vision. A class's index chooses its colour,
+#: so the colours repeat after five classes.
 COLOURS: Final = ("#56B4E9", "#E69F00", "#009E73", "#F0E442", "#CC79A7")
+#: The colour of the edges and of the text.
 EDGE: Final = "#000000"
 
 
@@ -32,7 +38,7 @@ class Boxed(Protocol):
 
 
 def draw(rgb: "Rgb", detections: Sequence[Boxed]) -> Image.Image:
-    """Draw a labelled box for each detection on `rgb` (uint8 [height, width, 3]), the first detection on top.
+    """Return a new image: `rgb` (uint8 [height, width, 3]) with a labelled box for each detection, the first on top.
 
     Boxes have a black edge, to be visible on light and dark images. Lines and text scale with the image.
     """
@@ -50,7 +56,11 @@ def draw(rgb: "Rgb", detections: Sequence[Boxed]) -> Image.Image:
 
 
 def _corners(detection: Boxed, size: tuple[int, int]) -> tuple[int, int, int, int]:
-    """Return left, top, right and bottom in pixels, all within the image."""
+    """Return left, top, right and bottom in pixels, for an image whose `size` is (width, height).
+
+    The fractions 0 and 1 become the first and the last pixel. Right is never less than left, nor bottom than top,
+    because Pillow refuses such a rectangle.
+    """
     width, height = size
     left = round(detection.xmin * (width - 1))
     top = round(detection.ymin * (height - 1))
@@ -62,6 +72,7 @@ def _colour(detection: Boxed) -> str:
 
 
 def _box(canvas: ImageDraw.ImageDraw, detection: Boxed, size: tuple[int, int], line: int) -> None:
+    """Draw a detection's box. `line` is the width of its coloured line, in pixels."""
     left, top, right, bottom = _corners(detection, size)
     edge = max(1, line // 2)
     # The coloured line lies on a wider black one, which shows as its edge on both sides.
@@ -79,11 +90,13 @@ def _label(
 ) -> None:
     """Draw the label above its box, or inside if there is no room. It stays within the image if it fits."""
     left, top, _, _ = _corners(detection, size)
+    # The text's ink begins a little away from the point at which it is drawn. The last line subtracts that offset.
     begin_x, begin_y, end_x, end_y = canvas.textbbox((0, 0), detection.caption, font=font)
     # The label is its text with a margin of two line widths on each side.
     wide = round(end_x - begin_x) + 4 * line
     high = round(end_y - begin_y) + 4 * line
     x = max(0, min(left, size[0] - wide))
+    # Above the box, the label overlaps the box's top line by one line width.
     y = top - high + line if top - high + line >= 0 else min(top, max(0, size[1] - high))
     canvas.rectangle((x, y, x + wide - 1, y + high - 1), fill=_colour(detection), outline=EDGE, width=max(1, line // 2))
     canvas.text((x + 2 * line - begin_x, y + 2 * line - begin_y), detection.caption, fill=EDGE, font=font)

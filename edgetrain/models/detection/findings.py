@@ -1,6 +1,15 @@
 """Count what a detector finds at its score threshold: right boxes, wrong boxes, and the images with most errors.
 
 Average precision sums up all thresholds, but a user runs the detector at one. Verdicts and reports show these counts.
+
+The code that evaluates a detector calls `findings_in` if it has the images' detections: after a run or a central
+training, and in the Python API. `findings_of` also works on the counts in clients' tallies. The terms:
+
+- An *object* is a true box, and a *detection* is one that the model predicts, with a *score* for its confidence.
+- A detection is *right* if it matches an object of its class with an intersection over union of at least 0.5, and
+  otherwise *wrong*. *AP50* is the average precision at that overlap.
+- A *crowd* is a true box around many objects, as in COCO. Detections in it are neither right nor wrong.
+- A *verdict* is the judgement of a trained model that the user is shown.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,13 +29,14 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.scoring import average_precision, errors_by_image
 from edgetrain.models.detection.thresholds import ScoreCounts, counts_by_class
 
+#: For each image, its detections.
 Detected = Sequence[Sequence[Detection]]
-# Each row is (class, xmin, ymin, xmax, ymax, 1 for a crowd). The class is -1 in the rows that only pad an image's
-# objects.
+#: [images, most objects of an image, 6]. Each object is (class, xmin, ymin, xmax, ymax, 1 for a crowd). The class is -1
+#: in the rows that only pad an image's objects.
 Objects = npt.NDArray[np.float32]
-#: Images in a report.
+#: The number of worst images that a report shows.
 SHOWN: Final = 12
-#: How often at most the AP50 is computed again for its interval.
+#: The AP50's interval needs one more computation of it for each group of clients. This is the most groups.
 MAX_GROUPS: Final = 10
 
 
@@ -35,14 +45,16 @@ def findings_of(
 ) -> Findings:
     """Return the results at the threshold `min_score`, from each class's detections by their scores.
 
-    The `counts` may be exact, or come from the histograms of a tally.
+    `counts` has, by the index of each class, the numbers of right and wrong detections at each score. They may be
+    exact, or come from the histograms of a tally, and can then be fractions. `images` and `ap50` are only passed on.
     """
     classes = {}
     for label, of_class in sorted(counts.items()):
         right, wrong = (
             round(float(kind[of_class.scores >= min_score].sum())) for kind in (of_class.right, of_class.wrong)
         )
-        if of_class.objects or wrong:  # clients report their tallies, so the counts may contradict one another
+        if of_class.objects or wrong:
+            # Tallies come from clients, and may claim more right boxes than there are objects.
             classes[labels[label]] = BoxCounts(
                 objects=of_class.objects, right=min(right, of_class.objects), wrong=wrong
             )
@@ -70,6 +82,7 @@ def findings_in(
     """
 
     def score(rows: Array) -> float:
+        """Return the AP50 of the images that the boolean mask `rows` selects."""
         return average_precision([*compress(detected, rows)], objects[rows], labels)["ap50"]
 
     ap50 = average_precision(detected, objects, labels)["ap50"]
@@ -92,6 +105,7 @@ def _rank_by_f1(
     """
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
     missed, wrong = errors_by_image(drawn, objects, labels).T
+    # For each image: the objects that are neither padding nor crowds, less those that were missed.
     right = ((objects[..., 0] >= 0) & (objects[..., -1] == 0)).sum(1) - missed
     # Both counts are summed over a client's images, and their ratio is the F1 score.
     return rank_clients("f1_score", average_by_client(owners, 2 * right, 2 * right + missed + wrong))
@@ -102,6 +116,7 @@ def worst_images(
 ) -> tuple[SeenPicture, ...]:
     """Return the images with most missed objects and wrong boxes, the worst first."""
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
+    # [images, 2]: the missed objects and the wrong boxes.
     errors = errors_by_image(drawn, objects, labels)
     return tuple(
         SeenPicture(
@@ -121,6 +136,9 @@ def worst_images(
 
 
 def spread_rows(count: int, most: int = limits.MEASURED_TRAINING_IMAGES) -> npt.NDArray[np.int64]:
-    """Return at most `most` of the numbers below `count`, evenly spread."""
+    """Return at most `most` of the numbers below `count`, evenly spread.
+
+    Callers use it to choose a sample, such as the training images on which a detector is also measured.
+    """
     taken = min(count, most)
     return np.arange(taken) * count // max(1, taken)

@@ -1,6 +1,14 @@
 """Random views of a detector's training images: other sizes, positions and colours, and mosaics of four images.
 
 Mosaics are from Bochkovskiy et al., "YOLOv4" (2020), section 3.4. The same random numbers give the same view.
+
+A *view* is an augmented copy of an image, of the same size, with its boxes moved to match. Clients train on views if
+the setting `views` is on (`models/runtime/training_program.py`), and central trainings use them, too
+(`training_jobs/`). `Views.of` makes one view from one `_Piece`, or from four for a mosaic.
+
+A *row* is an example's index. An image's *objects* are [most, 6], where `most` is the room for objects in an example.
+Each is (class, xmin, ymin, xmax, ymax, 1 for a crowd), with the box in fractions of the image. The class -1 marks an
+unused entry. A *crowd* is one box around many objects.
 """
 
 import math
@@ -15,7 +23,7 @@ from edgetrain.common.array_types import Array, Float64
 #: Left, top, right and bottom, in pixels of a view.
 Region = tuple[int, int, int, int]
 
-#: Pixel value outside the images.
+#: The grey of the pixels that no image covers.
 OUTSIDE: Final = 114
 #: The fraction of views that are mosaics, and the range of their middle, as fractions of a side.
 MOSAIC_SHARE: Final = 0.5
@@ -33,9 +41,11 @@ class View(NamedTuple):
 class Strength:
     """The settings of an augmentation.
 
-    `place` draws the edges of the whole image, from its width and height and the region that shows it.
-    `colours` draws a matrix [3, 4] that is applied to (red, green, blue, 1).
-    An object loses its box unless more than `least_share` of it is seen.
+    `place` takes a random generator, the image's (width, height), and the region of the view that shows the image. It
+    returns a random left, top, right and bottom of the whole image in the view's pixels, which may reach beyond the
+    region.
+    `colours` returns a random matrix [3, 4] that is applied to (red, green, blue, 1).
+    An object loses its box unless more than `least_share` of the box's area is visible.
     """
 
     place: Callable[[np.random.Generator, Float64, Region], Float64]
@@ -48,12 +58,13 @@ def _anywhere(rng: np.random.Generator, sides: Float64, region: Region) -> Float
     zoom = math.exp(rng.uniform(math.log(0.55), math.log(1.7)))
     stretch = math.exp(rng.uniform(-0.2, 0.2))
     size = sides * (zoom * stretch, zoom / stretch)
+    # For an image that is larger than the region, the difference is negative, so the corner lies before the region's.
     corner = region[:2] + rng.random(2) * (np.subtract(region[2:], region[:2]) - size)
     return np.concatenate([corner, corner + size])
 
 
 def _near_middle(rng: np.random.Generator, sides: Float64, _region: Region) -> Float64:
-    """Show a window with 0.75 to 1.25 times the image's sides, up to 0.12 of them off its middle."""
+    """Show a window with 0.75 to 1.25 times the image's sides, whose centre is up to 0.12 sides from the image's."""
     window = rng.uniform(0.75, 1.25)
     # The image's left and top edge in the view, such that the drawn point of the image lies at the view's middle.
     corner = (0.5 - rng.uniform(0.38, 0.62, 2) / window) * sides
@@ -76,7 +87,7 @@ def _lit(rng: np.random.Generator) -> Float64:
     return np.hstack([contrast * np.eye(3), np.full((3, 1), 128 * (1 - contrast) + brightness)])
 
 
-#: The strength of the setting `views`, and that of a central training without it.
+#: `STRONG` is used with the setting `views`. A central training without that setting uses `GENTLE`.
 STRONG: Final = Strength(_anywhere, _tinted, least_share=0.3)
 GENTLE: Final = Strength(_near_middle, _lit, least_share=0.6)
 
@@ -95,8 +106,8 @@ class FixedView(NamedTuple):
 class Views:
     """The views of `images` [n, height, width, 3], with pixels from 0 to 255, and their `objects` [n, most, 6].
 
-    With `mirror`, half of the images are flipped horizontally. `partners` are the rows that a mosaic may add to an
-    image; without any there are no mosaics, and a view depends on one example only.
+    With `mirror`, each image is flipped horizontally with a probability of one half. `partners` are the rows that a
+    mosaic may add to an image; without any there are no mosaics, and a view depends on one example only.
     """
 
     images: Array
@@ -158,6 +169,7 @@ class Views:
             (left, top, right, bottom),
             is_flipped,
             self.strength.colours(rng),
+            # Only boxes that still have a width and a height in float32 are kept.
             boxes[(boxes[:, 1:3] < boxes[:, 3:5]).all(axis=1)],
         )
 
@@ -178,6 +190,7 @@ class _Piece:
     objects: Array
 
     def draw_on(self, view: Array) -> None:
+        """Crop, resize, flip and recolour the part, and write it into the pixels of `view`, [height, width, 3]."""
         from PIL import Image  # only processes that train with views need it
 
         left, top, right, bottom = self.shown
@@ -196,12 +209,17 @@ class _Piece:
 
 
 def _moved(objects: Array, window: Float64, least_share: float) -> Float64:
-    """Return the objects that a window shows, with boxes in fractions of it. Any part of a crowd stays a crowd."""
+    """Return the objects that a window shows, with their boxes clipped to it and in fractions of it.
+
+    `window` [2, 2] has the top left and the bottom right corner, in fractions of the image. An object is kept if more
+    than `least_share` of its area is inside. A crowd is kept if any part of it is.
+    """
     moved: Float64 = objects.astype(np.float64)
     # [objects, 2, 2]: the two corners of each box, in fractions of the window.
     whole = (moved[:, 1:5].reshape(-1, 2, 2) - window[0]) / (window[1] - window[0])
     inside = whole.clip(0, 1)
     moved[:, 1:5] = inside.reshape(-1, 4)
+    # The areas of each box, with and without clipping.
     seen, of_whole = ((corners[:, 1] - corners[:, 0]).prod(axis=1) for corners in (inside, whole))
     kept: Float64 = moved[seen > np.where(moved[:, 5] > 0, 0, least_share) * of_whole]
     return kept

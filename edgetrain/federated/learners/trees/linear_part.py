@@ -2,6 +2,13 @@
 
 Trees alone do badly on tables with weak columns or many categories, so `Trees(version=2)` adds their scores to those of
 a ridge regression (docs/adr/0076). `linear_start.py` learns it.
+
+The trees' learner, personal models, warm starts and the exports use this class. The words:
+
+- A *feature* is one value that trees can split: a number, or a category's code from 1 (`features.py`). A *gap* is a
+  missing number, which is NaN.
+- A *term* is one input of the regression, and is computed from one feature. Its `code` says how.
+- A *score* is one raw output of the forest: a predicted number or a logit.
 """
 
 from dataclasses import dataclass, replace
@@ -13,7 +20,7 @@ from edgetrain.common.array_types import Array, Float32, Float64
 
 #: Prefix of the tensors' names in a model.
 LINEAR: Final = "linear_"
-#: Each tensor's type, and a letter for each of its axes: terms and scores.
+#: Each tensor's type, and a letter for each of its axes: D counts the terms, and K the scores.
 LAYOUT: Final = {
     "feature": ("int32", "D"),
     "code": ("int32", "D"),
@@ -23,8 +30,7 @@ LAYOUT: Final = {
     "weight": ("float32", "DK"),
     "gain": ("float32", "D"),
 }
-#: The `code` of a term that is 1 for all examples, of a number's value, and of a number's gap.
-#: Those of categories are positive.
+#: The `code` of three kinds of terms. A positive code is that of a category.
 CONSTANT = -2
 NUMBER = -1
 GAP = 0
@@ -35,10 +41,16 @@ MAX_BOUND = 1e30
 
 @dataclass(frozen=True)
 class LinearPart:
-    """Terms, each with a `weight` for every score. The first one is constant, and `gain` is as in `Forest`.
+    """A linear model. Each array has an entry for each term, and `weight` is [terms, scores].
 
-    A number's term is limited to the range from `low` to `high`, and is its distance from the `centre` as a share of
-    that range, or 0 for a gap. Any other term is 1 if its `feature` has that `code`.
+    A term's value depends on its `code`:
+
+    - `CONSTANT`: 1. The first term is of this kind.
+    - `NUMBER`: (clip(value, low, high) - centre) / (high - low), or 0 for a gap.
+    - `GAP`: 1 if the value is missing, and otherwise 0.
+    - A category's code: 1 if the value equals the code, and otherwise 0.
+
+    The value is that of the feature whose index is in `feature`. `gain` is the term's reduction of the loss.
     """
 
     feature: Array
@@ -51,12 +63,12 @@ class LinearPart:
 
     @classmethod
     def make_empty(cls, outputs: int) -> Self:
-        """Return a part whose scores are 0."""
+        """Return a part with only the constant term, whose weights for all `outputs` scores are 0."""
         return cls.from_rows([(0, CONSTANT, 0, 0, 1)], outputs)
 
     @classmethod
     def from_rows(cls, rows: list[tuple[int, int, float, float, float]], outputs: int) -> Self:
-        """Return terms without weights, given the feature, code, low, centre and high of each."""
+        """Return a part whose weights and gains are 0. Each row is one term: (feature, code, low, centre, high)."""
         columns = np.array(rows, np.float64).T
         feature, code = columns[:2].astype(np.int32, order="C")
         low, centre, high = columns[2:].astype(np.float32, order="C")
@@ -68,11 +80,14 @@ class LinearPart:
         return {prefix + name: getattr(self, name) for name in LAYOUT}
 
     def select(self, terms: Array) -> Self:
-        """Return a part with only these terms."""
+        """Return a part with only the terms at these indices."""
         return replace(self, **{name: getattr(self, name)[terms] for name in LAYOUT})
 
     def has_valid_ranges(self) -> bool:
-        """Return whether all terms are between -1 and 1, whatever the values."""
+        """Return whether each range contains its centre, and is neither too wide nor too narrow for float32.
+
+        Then all terms are between -1 and 1, whatever the values.
+        """
         is_ordered = (self.low >= -MAX_BOUND) & (self.low <= self.centre)
         is_ordered &= (self.centre <= self.high) & (self.high <= MAX_BOUND)
         return bool(is_ordered.all() and (self.high - self.low >= MIN_WIDTH).all())
@@ -82,7 +97,8 @@ class LinearPart:
         return np.asarray(1 / (self.high - self.low))
 
     def compute_terms(self, values: Float32) -> Float32:
-        """Return [terms, examples] for the result of `encode_features`."""
+        """Return [terms, examples]. `values` is [examples, features], as `encode_features` returns it."""
+        # Each term's row starts as a copy of its feature's values.
         terms = values.T[self.feature]
         is_gap = np.isnan(terms)
         numbers = np.flatnonzero(self.code == NUMBER)
@@ -98,9 +114,9 @@ class LinearPart:
         return np.asarray(terms)
 
     def add_scores(self, values: Float32, scores: Float64 | Float32) -> None:
-        """Add the weighted terms to the `scores`, in order.
+        """Add the weighted terms of `values` [examples, features] to `scores` [examples, scores], in place.
 
-        Each product is rounded to float32, as in `model.tflite`.
+        The terms are added in their order, and each product is rounded to float32, as in `model.tflite`.
         """
         for term, weight in zip(self.compute_terms(values), self.weight, strict=True):
             scores += term[:, None] * weight
