@@ -2,9 +2,13 @@
 
 Such copies make a model look better than it is, so an import reports them. Equal rows are not always copies: if the
 columns allow only few combinations, rows are equal by chance, and nothing is counted (ADR 61).
+
+The callers are imports and simulations (`edgetrain.sdk.data`), and `image_sides.py`. A *row* is one example's input.
+Its *key* is a 64-bit hash of its numbers (`hash_rows`), and `Keys` is an array of these. Keys are *telling* if equal
+ones indicate a copy. A *note* is a message of the import, whereas a *caveat* is stored with the data set, and warns of
+its metrics.
 """
 
-from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
@@ -12,10 +16,13 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, has_few_combinations, hash_rows
 
-#: A smaller part of the test set moves no figure by a point. It gets a note of the import, and no caveat.
+#: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.
 MIN_CAVEAT_SHARE: Final = 0.01
-#: With this many pairs of rows for each example of the data set, few combinations would give some equal rows.
+#: If `len(x) ** 2`, which counts pairs of rows, is this many times the size of the data set, then data with few
+#: combinations would have some equal rows in `x` by chance.
 MIN_PAIRS: Final = 20
+#: An arbitrary odd number. It keeps the hash of a label from cancelling that of an input, which has the same factors.
+LABEL_FACTOR: Final = np.uint64(0x9E3779B97F4A7C15)
 
 
 def list_telling_keys(x: Array, examples: int) -> Keys:
@@ -27,24 +34,39 @@ def list_telling_keys(x: Array, examples: int) -> Keys:
     """
     keys = hash_rows(x)
     firsts = np.unique(keys, return_index=True)[1]
-    if len(firsts) == len(x) and len(x) ** 2 >= MIN_PAIRS * examples:  # a table that lists each combination once
+    # All rows differ, although they are enough for chance to have made some equal. The data then list each combination
+    # once, so an equal row elsewhere is a copy.
+    if len(firsts) == len(x) and len(x) ** 2 >= MIN_PAIRS * examples:
         return keys
     # `x[firsts]` are the different rows, and `keys[:0]` is an empty array of the same type.
     return keys[:0] if has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples) else keys
 
 
-def count_shared_rows(training: Sequence[Keys], test_x: Array) -> int:
-    """Return how many test examples are copies of training examples, whose `hash_rows` are given."""
-    keys, counts = np.unique(np.concatenate(training), return_counts=True)
-    tested = list_telling_keys(test_x, counts.sum() + len(test_x))
+def hash_examples(x: Array, y: Array) -> Keys:
+    """Return an array [examples, 2] with the key of each example's input, and a key of its input and label together."""
+    inputs = hash_rows(x)
+    return np.stack([inputs, inputs + LABEL_FACTOR * hash_rows(y)], axis=1)
+
+
+def count_shared_rows(training: Keys, test_x: Array, test_y: Array) -> int:
+    """Return how many test examples are copies of training examples, with the same input and the same label.
+
+    `training` is the result of `hash_examples` for all training examples.
+    """
+    if not len(list_telling_keys(test_x, len(training) + len(test_x))):
+        return 0
+    tested = hash_examples(test_x, test_y)
+    inputs, counts = np.unique(training[:, 0], return_counts=True)
     # An input that very many rows have is a common value, and not a copy.
-    rare = keys[counts < MIN_COMMON_COUNT]
-    # They are sorted, which `np.isin` would do again.
-    return int((rare.searchsorted(tested, "right") - rare.searchsorted(tested)).sum())
+    rare = inputs[counts < MIN_COMMON_COUNT]
+    # `rare` is sorted and has no duplicates, so the two positions of a key differ if it is in `rare`. `np.isin` would
+    # sort the keys again.
+    suspects = tested[rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])]
+    return int(np.isin(suspects[:, 1], training[:, 1]).sum())
 
 
 def describe_shared(shared: int, tested: int) -> tuple[list[str], list[str]]:
-    """Return the notes and the caveats for a test set that has copies of training examples."""
+    """Return (notes, caveats) for `tested` test examples, of which `shared` are copies of training examples."""
     if not shared:
         return [], []
     if shared < MIN_CAVEAT_SHARE * tested:

@@ -28,7 +28,7 @@ from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding,
 from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, RECURRING_INPUTS
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
-from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared
+from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared, hash_examples
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.declarations import describe_encoding, is_forecast
@@ -57,7 +57,7 @@ from edgetrain.sdk.data.task_data import (
 from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
 from edgetrain.storage.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.example_identity import Keys, hash_rows
+from edgetrain.tasks.example_identity import Keys
 
 #: Parallel uploads; the same number of parts may wait in the queue.
 UPLOADS: Final = 8
@@ -84,7 +84,7 @@ class _Import:
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
     labels: dict[str, Counts] = field(default_factory=dict)
-    #: The hashes of the training examples; None for generated data, for forecasts, and for images,
+    #: `hash_examples` of each client's training examples; None for generated data, for forecasts, and for images,
     #: whose readers count copies.
     trained: list[Keys] | None = None
 
@@ -106,7 +106,7 @@ class _Import:
             self.client_tests[part.client] = entry
             return part
         if self.trained is not None:
-            self.trained.append(hash_rows(part.x))
+            self.trained.append(hash_examples(part.x, part.y))
         self.clients[part.client] = entry
         self.labels[part.client] = count_labels(part.y, self.encoding)
         return None
@@ -285,8 +285,8 @@ def _store_dataset(
     if state.trained:
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
-        is_recurring = np.isin(trained, source.recurring_inputs)
-        shared = count_shared_rows([trained[~is_recurring]], tests.arrays()[0])
+        is_recurring = np.isin(trained[:, 0], source.recurring_inputs)
+        shared = count_shared_rows(trained[~is_recurring], *tests.arrays())
         recurring_share = float(is_recurring.mean())
     notes, caveats = describe_shared(shared, len(tests))
     index = DataIndex(

@@ -21,7 +21,7 @@ import numpy.typing as npt
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
-from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared
+from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared, hash_examples
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import Rows
 from edgetrain.errors import DataInvalid, DataNotFound, UsageError
@@ -96,7 +96,7 @@ def store_split(
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
     # Test examples that also occur among the training examples are reported in the index.
-    shared = count_shared_rows([hash_rows(examples.x)], examples.test_x)
+    shared = count_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
     notes, caveats = describe_shared(shared, len(examples.test_y))
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y)
