@@ -166,7 +166,16 @@ def test_what_a_column_becomes(proposal, cells, found):
 
 
 @pytest.mark.parametrize(
-    ("name", "is_id"), [("patient_id", True), ("PassengerId", True), ("ID", True), ("paid", False), ("acid", False)]
+    ("name", "is_id"),
+    [
+        ("rownames", True),
+        ("Unnamed: 0", True),
+        ("patient_id", True),
+        ("PassengerId", True),
+        ("ID", True),
+        ("paid", False),
+        ("acid", False),
+    ],
 )
 def test_ids_are_known_by_their_names_unless_they_are_kept(proposal, name, is_id):
     cells = [at * 37 % 1009 for at in range(ROWS)]
