@@ -27,8 +27,10 @@ from edgetrain.inputs.tables.table import Table
 NUMBERING: Final = re.compile(
     r"((row|object|sample|record|lfd)[ ._-]*(id|idx|index|nr|no|number)|id|idx|index|nr|no\.|row|#)\W*"
 )
-#: Names of other ids, such as `patient_id` and `PassengerId`, and of the row numbers that R and pandas have saved.
-ID: Final = re.compile(r"(?i:(.*[\W_])?(id|uid|uuid)|id[\W_].*|row[._]?names|unnamed: 0)|.*[a-z](Id|ID)")
+#: The names that R and pandas give to saved row numbers, in lower case. A part of such a table has gaps in them.
+SAVED_INDEX: Final = re.compile(r"row[ ._]?names|unnamed: 0")
+#: Names of other ids, such as `patient_id` and `PassengerId`.
+ID: Final = re.compile(r"(?i:(.*[\W_])?(id|uid|uuid)|id[\W_].*)|.*[a-z](Id|ID)")
 #: A time of day such as `08.30`, or a day and a month such as `24.12`. Both would be read as decimal numbers.
 CLOCK: Final = re.compile(r"(?:[01]\d|2[0-3])\.[0-5]\d|(?:0[1-9]|[12]\d|3[01])\.(?:0[1-9]|1[0-2])")
 #: Fewest rows that show whether a column counts them.
@@ -63,6 +65,8 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     # The name of an index is certain if all values differ. Unless `is_strict`, it also suffices that the column has the
     # name of another id, or is one of few without a name.
     if (is_index and count == len(values)) or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
+        return "it is an index or an id"
+    if not is_strict and SAVED_INDEX.fullmatch(plain(name)):
         return "it is an index or an id"
     # The remaining tests are for dates such as 20241231, Unix times and long ids, all of which exceed `EXACT`.
     if not (np.abs(values) > EXACT).all():

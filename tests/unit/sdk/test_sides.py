@@ -160,6 +160,13 @@ def test_an_own_test_set_with_training_examples_is_a_caveat(federation):
     assert "copies of 10 of the 60 test" in with_own_test(federation, range(100), slice(90, 150)).caveats[0]
 
 
+def test_a_row_with_the_inputs_of_a_training_example_and_another_label_is_no_copy(federation):
+    labels = Y[90:150].copy()
+    labels[:7] = 1 - labels[:7]
+    data = WithTestSet(TASK, source(range(100), rule=ImportHoldOut(0)), (X[90:150], labels))
+    assert "copies of 3 of the 60 test" in import_clients(federation, TASK, data).caveats[0]
+
+
 def test_clients_own_test_sets_take_untrained_examples_first(federation):
     train(federation, with_own_test(federation, range(0, 200, 2), slice(500, 550)))
     with_own_test(federation, range(200), slice(500, 550))
