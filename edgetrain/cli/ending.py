@@ -2,6 +2,9 @@
 
 Python's shutdown kills a daemon thread when it next needs the interpreter. If that thread is inside a compiled
 library such as pydantic's, the process crashes, and the caller gets a signal in place of the exit code.
+
+`main` in `edgetrain/cli/__init__.py` therefore runs every command inside `safe_ending`. The exit code `DONE` is 0, and
+`FAILED` is 1.
 """
 
 import atexit
@@ -17,6 +20,7 @@ from edgetrain.cli.failures import DONE, FAILED
 @contextmanager
 def safe_ending() -> Iterator[None]:
     """Skip the interpreter's shutdown if threads still run then. Exit handlers that the block registers run first."""
+    # This code remains if the block raises anything but `SystemExit`.
     code = FAILED
     # Exit handlers run in reverse order, so this one comes last. It reads `code` only then.
     atexit.register(lambda: _leave_if_threads_run(code))
@@ -36,15 +40,17 @@ def safe_ending() -> Iterator[None]:
 def _forget_interrupt() -> None:
     """Keep `python -m` from ending by SIGINT after a `KeyboardInterrupt` that was handled.
 
-    CPython takes it for unhandled if it passed through `exec` of a string, which dataclasses use during imports.
-    The next such evaluation resets that.
+    CPython marks an interrupt as unhandled if it has passed through `exec` of a string, which dataclasses use during
+    imports. The next evaluation of a string clears that mark, so this function evaluates one.
     """
     eval("None")  # noqa: S307
 
 
 def _leave_if_threads_run(code: int) -> None:
+    """End the process at once with this exit code, unless the main thread is the only one left."""
     if threading.active_count() == 1:
         return
+    # `os._exit` does not flush buffers. A stream is None if the process was started without it.
     for stream in filter(None, (sys.stdout, sys.stderr)):
         with suppress(BrokenPipeError):  # the reader has gone, as in `edgetrain ... | head`
             stream.flush()

@@ -3,6 +3,17 @@
 Typer reads a command's options from its signature. Each decorator here replaces one parameter of that signature with a
 group of options, and passes their values to the command as one object. `edgetrain.common.options` says how an option is
 declared.
+
+The modules in `cli/commands/` apply the decorators. There are two sets of options:
+
+- *Data options* say which files are read, and how they become examples. `DATA_ANNOTATIONS` has the declaration of each
+  by its name in Python, and `DATA_OPTIONS` has all names. `PREDICTING`, `NOTATION`, `DESCRIBING` and `MEASURING` are
+  groups of these names.
+- *Run options* set the fields of a run's input, such as the number of rounds. `RunOptions` declares them, and `OPTIONS`
+  has all names.
+
+A declaration has the form `Annotated[int | None, Option(...)]`. `list_types` returns its types, and `option_of` its
+`Option`.
 """
 
 import inspect
@@ -22,6 +33,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.server.validation.run_options import OPTIONS, RUN, RunOptions
 
 Command = Callable[..., None]
+# Two options that commands declare directly, without a decorator. `RUN` is the title of their panel in `--help`.
 InputFile = Annotated[
     Path | None,
     typer.Option(
@@ -46,30 +58,40 @@ def with_data_options(command: Command) -> Command:
 
 
 def with_reading_options(command: Command) -> Command:
-    """Give a command, as its `options`, those that say how the file of a table or a log is read."""
+    """Replace a command's parameter `options` with the data options that say how a table or a log is read."""
     return _add_data_options(command, PREDICTING)
 
 
 def with_notation_options(command: Command) -> Command:
-    """Give a command, as its `options`, those that say how a table's cells are written."""
+    """Replace a command's parameter `options` with the data options that say how a table's cells are written."""
     return _add_data_options(command, NOTATION)
 
 
 def with_describing_options(command: Command) -> Command:
-    """Give a command, as its `options`, those that describe the data of a new task, or say how its sample is read."""
+    """Replace a command's parameter `options` with the data options of `edgetrain tasks new`.
+
+    They describe the data of the new task, or say how its sample of example data (`--sample`) is read.
+    """
     return _add_data_options(command, DESCRIBING)
 
 
 def with_measuring_options(command: Command) -> Command:
-    """Give a command, as its `options`, those that name and read labelled files for an existing model."""
+    """Replace a command's parameter `options` with the data options that name and read labelled files.
+
+    `edgetrain evaluate` uses them to measure an existing model.
+    """
+    # The options that take a path. Most of them name the data in one format, as `--csv` and `--coco` do.
     paths = [name for name, annotation in DATA_ANNOTATIONS.items() if Path in list_types(annotation)]
-    # Such a command declares `--data` itself, and measures on all examples, so it needs no other test set.
+    # `files` is `--data`, which the command declares itself. `public_test` names a separate test set, which the command
+    # does not need, because it measures on all examples.
     formats = [name for name in paths if name not in ("files", "public_test")]
     return _add_data_options(command, (*formats, *MEASURING))
 
 
 def with_run_options(*names: str) -> Callable[[Command], Command]:
-    """Give a command run options in place of its parameter `run_options`, which receives those that are set.
+    """Return a decorator that replaces a command's parameter `run_options` with run options.
+
+    That parameter then receives a dict with only the options that the user has given.
 
     Args:
         *names: The options' names in Python. Default: all.
@@ -112,6 +134,8 @@ def _replace_parameter(
 
     @wraps(command)
     def run(**values: Any) -> None:
+        # Typer passes every option as a keyword. The group's values are taken out, and the others are the command's
+        # own.
         combined = combine(**{name: values.pop(name, None) for name in annotations})
         command(**{replaced: combined}, **values)
 
@@ -139,7 +163,8 @@ def _make_parameter(name: str, annotation: Any) -> inspect.Parameter:
     assert option is not None, name  # noqa: S101
     types = list_types(annotation)
     settings: dict[str, Any]
-    # An option that accepts "live" is a version. A parser replaces Typer's own conversion and its bounds.
+    # An option that accepts "live" is a version, and a share is a fraction that may be typed as `20%`. Their parsers
+    # replace Typer's own conversion and its bounds.
     if Literal["live"] in types:
         settings = {"parser": parse_version}
     elif option.is_share:
@@ -154,9 +179,10 @@ def _make_parameter(name: str, annotation: Any) -> inspect.Parameter:
         rich_help_panel=option.panel,
         **settings,
     )
-    # Python may take several types, but a command line has only the first.
+    # The Python API may accept several types for an option, but the command line accepts only the first.
     kind = types[0] if _can_be_typed(types[0]) else str
     keyword = inspect.Parameter.KEYWORD_ONLY
+    # A plain flag defaults to False. Every other option defaults to None, which means that it was not given.
     if kind is bool and not _has_opposite(annotation):
         return inspect.Parameter(name, keyword, default=False, annotation=Annotated[bool, info])
     return inspect.Parameter(name, keyword, default=None, annotation=Annotated[kind | None, info])

@@ -1,4 +1,9 @@
-"""The audit record of the API: who has asked for which change, and with what result (`edgetrain users changes`)."""
+"""The audit record of the API: who has asked for which change, and with what result (`edgetrain users changes`).
+
+`server/api/changes/recording.py` writes a `Change` for each call of a route that changes something, and
+`server/state/changes.py` stores it as a row of the state table. `GET /changes` and the SDK return the rows in pages. A
+`Document` is a result for users and their scripts, whose JSON has every field, including null ones.
+"""
 
 from typing import Final, Literal
 
@@ -6,7 +11,8 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Document
 
-#: The position of a change in the record.
+#: The pattern of a change's *position*, which is its id and its sort key. The 17 digits count microseconds down, so
+#: that the newest change sorts first, and the 16 hexadecimal digits are random.
 POSITION: Final = r"^[0-9]{17}-[0-9a-f]{16}$"
 CallerKind = Literal["person", "script", "site", "device", "invited"]
 

@@ -1,13 +1,22 @@
 """The records with which Edgetrain notices that a model's input or answers change while it is in use (*drift*).
 
-There are no labels in use, so only distributions can be compared (docs/adr/0084-histograms.md):
+A model in use gets no true labels, so only distributions can be compared (docs/adr/0084-histograms.md):
 
 1. A *source*, which is a device or the endpoint, counts its input and answers in histograms (`Counts`), and hands them
-over in parts (`CountsPart`).
-2. The function WatchFleet adds the parts to that source's `Watch`.
-3. Each day is judged (`Drift`) against the version's `Reference`, and against the source's own first days. A mere
-change differs from a `Fault`, such as a stuck sensor.
+   over in parts (`CountsPart`).
+2. The function WatchFleet, which runs each minute (a *tick*), adds the parts to that source's `Watch`. A device also
+   keeps a `Watch` of its own.
+3. Each day is judged (`Drift`) against the version's `Reference`, and against the source's own first days, its
+   *baseline*. A mere change is only shown. A `Fault`, such as a stuck sensor, raises an alarm.
 4. What an operator should look at becomes a row of `Attention`.
+
+An *answer* is one prediction. A *day* is not a calendar day, but the counts between two parts with `ends_day`. A
+*summary* is a number that describes an input without columns, such as an image's brightness. A *step* is the difference
+between two consecutive values of a column or summary. Before a part leaves its source, its *small groups* are hidden:
+bins and categories with few values are merged, because they could reveal single examples.
+
+The statistics are in `edgetrain.federated.fleet`, and `edgetrain.server.state.fleet` stores the rows. A field that is
+declared with `optional` or `exclude_if` is left out of the JSON while it is None or empty.
 """
 
 from typing import Annotated, Final, Literal, Self, get_args
@@ -18,36 +27,42 @@ from edgetrain import limits
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 
-#: `gaps`: whether a column's cell is empty. `input`: a summary of an image, a window or an array,
-#: such as its brightness.
-#: `previous`: the previous version's answer for the same input, during a roll-out's stages.
+#: What a histogram counts. `answer`: the model's predictions. `confidence`: how sure it is of them. `column`: the
+#: values of a table's column. `gaps`: whether a column's cell is empty. `input`: a summary of an image, a window or an
+#: array. `previous`: the previous version's answer for the same input, during a roll-out's stages.
 Subject = Literal["answer", "confidence", "column", "gaps", "input", "previous"]
-#: `outside`: the training data. `stuck`: at one value.
+#: `outside`: a column or summary has values that the training data do not cover. `stuck`: it stays at one value.
 #: `rescaled`: its steps have another size, as after a change of unit.
 FaultKind = Literal["outside", "stuck", "rescaled"]
-#: `differs`: from the reference, since its start. `changed`: from its own first days. Neither is a fault.
+#: `learning`: the source has no baseline yet. `steady`: no difference was found. `differs`: it has differed from the
+#: reference since its start. `changed`: it differs from its own first days. These four are not faults.
 DriftState = Literal["learning", "steady", "differs", "changed", FaultKind]
+#: Where a version is in use. The sources of one place are also judged together.
 Place = Literal["devices", "endpoint"]
 Name = Annotated[str, Field(max_length=limits.DEVICE_COLUMN_CHARACTERS)]
+#: A number of counted values. Below 2**53, a float holds it exactly.
 Count = Annotated[int, Field(ge=1, lt=2**53)]
+#: The index of a bin: `round(4 * asinh((value - centre) / scale))`, with the `centre` and `scale` of its histogram.
 Bin = Annotated[int, Field(ge=-limits.MAX_BIN, le=limits.MAX_BIN)]
-#: The category of all that were too rare to be named.
+#: The category in which all categories are counted together that were too rare to be named.
 RARE: Final = ""
-#: The category of a cell that the task does not know, and that of an answer without an object or a sound.
+#: The category of a cell whose value the task does not know.
 UNKNOWN: Final = "(unknown)"
+#: The category of an answer in which the model has found no object or no sound.
 NONE: Final = "(none)"
 #: The categories of a column of zeros and ones.
 FLAGS: Final = ("0", "1")
-#: The summary of sound that is constant during silence.
+#: The name of one summary of sound. It is constant during silence, and is therefore ignored on a mostly silent day.
 LOUDNESS: Final = "log loudness"
-#: The beginnings of the summaries of logs that show another sign, and another unit. Only references count the second.
+#: The prefixes of the names of two summaries of a sensor's log. A channel's mean reveals a flipped sign, and a sensor's
+#: magnitude another unit. Only references count the magnitude.
 MEAN_OF: Final = "mean of "
 MAGNITUDE_OF: Final = "log magnitude of "
-#: The beginning of a forecast's summaries.
+#: The prefix of the names of a forecast's summaries: the last step, divided by the sum of the recent steps' sizes.
 RELATIVE_STEP_OF: Final = "relative step of "
 #: The subjects that describe the input's values.
 INPUT_SUBJECTS: Final = ("column", "input")
-#: The source that is not a device. No device's id has a slash.
+#: The id of the endpoint as a source. It cannot be a device's id, because those have no slash.
 ENDPOINT: Final = "/endpoint"
 
 
@@ -67,6 +82,7 @@ class Histogram(Contract):
 
     subject: Subject
     name: Name = Field(default="", description="The column, label or summary, if the subject has several.")
+    # `centre` and `scale` define the bins: see `Bin`.
     centre: float = 0
     scale: float | None = optional(
         "The task's or the reference's standard deviation. Without it, the bins use 1.", gt=0
@@ -112,8 +128,8 @@ class Reference(Contract):
     ranges: dict[str, tuple[float, float]] = Field(default={})
 
 
-#: The reference of a version whose training data nobody has described.
-#: It says that the task's scales may not be theirs.
+#: The content of `reference.json` for a model of tables that was trained at devices or sites, if their data were not
+#: described. It shows that the task's means and deviations may not be those of the training data.
 EMPTY_REFERENCE: Final = Reference(counts=Counts(answers=1, histograms=())).model_dump_json().encode()
 
 
@@ -143,6 +159,7 @@ class HistogramDifference(Contract):
     distance: float = Field(description="The share of the values that have moved, less an allowance for few counts.")
     category: str | None = None
     bounds: tuple[float, float] | None = None
+    # The fraction of the values in that category or range: in the judged counts, and in those they are compared with.
     share: float
     usual_share: float
     is_from_first_days: bool | None = optional(
@@ -179,6 +196,8 @@ class Drift(Contract):
 
     state: DriftState
     answers: int
+    # The largest difference from the reference, the largest from the baseline, and the first column or summary with
+    # values outside the training data.
     from_reference: HistogramDifference | None = None
     from_baseline: HistogramDifference | None = None
     outside: HistogramDifference | None = None
@@ -194,15 +213,17 @@ class Watch(Contract):
     """What is known of one source with one version: a file on the device, and a part of `WatchRow`."""
 
     version: int
+    # The counts of the day in progress, and those of the last finished day.
     today: Counts | None = None
     last_day: Counts | None = None
-    #: The sum of its first unchanged days before `last_day`, and their number.
+    #: The sum of the source's first unchanged days before `last_day`, and their number.
     baseline: Counts | None = None
     baseline_days: int = 0
+    #: The judgement of `last_day`.
     drift: Drift | None = None
     #: By the name of a column or summary. A new version continues them.
     histories: dict[str, StepHistory] = Field(default={}, exclude_if=lambda histories: not histories)
-    #: The names of those that an operator has accepted outside the training data.
+    #: The names of the columns and summaries for which an operator has accepted values outside the training data.
     accepted: tuple[str, ...] = Field(default=(), exclude_if=lambda accepted: not accepted)
 
 
@@ -215,9 +236,9 @@ class WatchRow(Contract):
     judged_at: str | None = None
     #: When the first part of `watch.today` arrived.
     day_began_at: str | None = None
-    #: The ids of the latest parts.
+    #: The ids of the latest parts, by which a repeated part is recognised.
     added: tuple[Identifier, ...] = ()
-    #: The answers' histograms that have arrived in the roll-out's stage that began at this time.
+    #: When a roll-out's stage began, and the histograms of answers that have arrived during that stage.
     stage_began_at: str | None = None
     stage: Counts | None = None
 
@@ -307,6 +328,7 @@ class HealthSweep(Contract):
     after: str | None = None
     #: The earliest start of the next pass, in seconds since 1970.
     next_at: float = 0
+    # By task: the unhealthy devices that this pass has found so far.
     found: dict[Identifier, UnhealthyDevices] = Field(default={})
 
 

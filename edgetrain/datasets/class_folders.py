@@ -5,6 +5,21 @@ encodes them one client at a time.
 
 A file's *side* is whether it trains or tests. It keeps its side in later imports, so that no published model is tested
 on files that it was trained on (ADR 61).
+
+`SoundFolders` (`audio/source.py`) and `ImageClassFolders` (`images/class_folders.py`) are the subclasses. They are
+*sources*: iterating over one yields a `ClientPart` with the training examples of each client, and one with its test
+examples. `ClientSource` (`sources.py`) documents the attributes that are set here for the caller, such as `notes`.
+Other terms:
+
+- A `Sorted` is a file with its client, its class (`label`) and its `split`. The split is set only if the data come with
+  their own folders or lists for training and testing.
+- Without such a test split, the *hold-out* gives the `share` of files that test. A file's *draw* is a number from 0 to
+  1 that follows from its content, and a new file tests if that is below the share. `Sides` applies this rule.
+- A file is *cut* into examples by the task's *input settings*, such as the length of a sound's clips. An example's
+  *key* is a hash of its numbers, under which `earlier_sides` has its side in the task's earlier imports.
+- `has_owners` is False if the files name no clients, so that Edgetrain has made some up. `options.owner` is set if a
+  site or a device reads all files as its own.
+- `Remarks` collects the messages about what was skipped or changed.
 """
 
 import hashlib
@@ -47,15 +62,22 @@ class ClassFolders(RecordingSource):
     A subclass sets `kind` and `files`, and may override `encode_file` and `hash_file`.
     """
 
+    #: The endings of the files, and what messages call them (`noun`).
     files: ClassVar[ClassFiles]
 
     def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
-        """Sort the files as `find_layout` does, and raise its errors."""
+        """Find the client and the class of each file in `folder` with `find_layout`, whose errors are passed on.
+
+        Raises:
+            UsageError: the task is not a classifier, or a test share is given for data with their own test split.
+        """
         if task.kind != "classification":
             raise UsageError(f"task {task.name} is not a classifier, as {self.files.noun} in folders of classes need")
         layout = find_layout(
             folder, self.files, options.clients, options.owner, Classes(task.labels), options=options.labels
         )
+        # The number of files of each class that the task lacks. An owner cannot change the task, and so skips those
+        # files. Otherwise this stays empty, and `_number_classes` refuses them.
         new_classes: dict[str, int] = {}
         if options.skips_new_classes:
             counts = Counter(file.label for file in layout.files)
@@ -63,6 +85,7 @@ class ClassFolders(RecordingSource):
             note_other_classes(new_classes, layout.remarks)
         # Files in a known but unsupported format, such as HEIC, count as unreadable too.
         unreadable = len(layout.damaged) + layout.remarks.count(*set(self.files.unsupported.values()))
+        # An owner reports to the operator how many files it has used and left out.
         self._counts = SourceCounts(unlabelled=layout.unlabelled, unreadable=unreadable)
         for file in layout.files:
             is_new = file.label in new_classes
@@ -77,6 +100,7 @@ class ClassFolders(RecordingSource):
         self._by_client = defaultdict[str, list[Sorted]](list)
         for file in layout.files:
             self._by_client[file.client].append(file)
+        # Whether the data have their own test split.
         self._has_test = any(file.split is Split.TEST for file in layout.files)
         if self._has_test and options.has_share and options.hold_out.share:
             raise own_test_set()
@@ -85,7 +109,7 @@ class ClassFolders(RecordingSource):
     def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:  # noqa: ARG002 (for subclasses)
         """Return a file's examples [n, ...], as a prediction encodes them.
 
-        If it `is_training`, a subclass may add altered copies.
+        With `is_training`, a subclass may add altered copies (augmentation). `remarks` receives the decoder's messages.
         """
         batches = [*self._cut_file(path, find_settings(self._task))]
         for note in (note for batch in batches for note in (*batch.notes, *batch.faults)):
@@ -98,15 +122,18 @@ class ClassFolders(RecordingSource):
         return hashlib.sha256(self.encode_file(path, Remarks(), is_training=False).tobytes()).digest()
 
     def _cut_file(self, path: Path, settings: InputSettings | None) -> Iterator[ExampleBatch]:
+        """Yield a file's examples in batches, as the task's kind of input encodes them with these settings."""
         with path.open("rb") as file:
             origin = InputOrigin(str(path), options=self._options.input_options)
             yield from find_kind(self._task).encode.encode_file(settings, file, origin)
 
     def description(self) -> Mapping[str, Any]:
-        """Return the files by hash, and how test examples are chosen."""
+        """Return all that determines the parts: the files' hashes by client, and the settings of the hold-out."""
         hashes = {client: [*map(_describe_file, files)] for client, files in self._by_client.items()}
         described = {"kind": self.kind, "files": hashes, "hold_out": asdict(self._hold_out)}
-        if self._damaged:  # an import of the same data set would repeat its earlier notes
+        # Damaged files give no examples, but have to change the description: an import with the same description would
+        # repeat the notes of the earlier one.
+        if self._damaged:
             described["damaged"] = hashlib.sha256(ascii(self._damaged).encode()).hexdigest()
         return described
 
@@ -115,13 +142,16 @@ class ClassFolders(RecordingSource):
         return {*self._by_client}
 
     def list_classes(self) -> ClientClasses:
-        """Return the numbers of each client's classes; no client if the data have their own test split."""
+        """Return the numbers of each client's classes, from which the base class chooses whole clients for testing.
+
+        The result is empty if the data have their own test split, so that no client is chosen.
+        """
         if self._has_test:
             return {}
         return {client: {*self._number_classes(files).tolist()} for client, files in self._by_client.items()}
 
     def __len__(self) -> int:
-        """Return the number of parts: a training and a test part for each client."""
+        """Return the largest possible number of parts: a training and a test part for each client."""
         return 2 * len(self._by_client)
 
     def __iter__(self) -> Iterator[ClientPart]:
@@ -138,11 +168,13 @@ class ClassFolders(RecordingSource):
         for client, files in sorted(self._by_client.items()):
             y = self._number_classes(files)
             tested = self._choose_test(sides, client, files)
+            # The training part (False) comes before the test part (True). A side without files gives no part.
             for held_out in np.unique(tested).tolist():
                 rows = np.flatnonzero(tested == held_out)
                 part = self._read_part(client, [files[row] for row in rows], y[rows], seen, held_out=held_out)
                 if part is not None:
                     yield part
+        # True if there were other settings, and files were recognised under every one of them.
         self.has_traced_sides = bool(self._earlier) and not self._untraced
         self.notes = [*self._left_out, *seen.sentences(), *sides.describe_copies()]
 
@@ -157,12 +189,18 @@ class ClassFolders(RecordingSource):
         return np.array([classes.number_of(file.label) for file in files], np.int32)
 
     def _choose_test(self, sides: Sides, client: str, files: list[Sorted]) -> Mask:
-        """Return which files are held out. Each keeps the side that it had with any input settings."""
+        """Return for each of a client's files whether it is held out for testing.
+
+        A file keeps the side that it had in an earlier import, even if that import had other input settings.
+        """
         hold_out = self._hold_out
         if self._has_test or not hold_out.share:
             return np.array([file.split is Split.TEST for file in files])
+        # In a task for private runs, one client's sides must not depend on another's data. So only the client's own
+        # earlier examples are looked up.
         is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart and self.has_owners
         contents = [self.hash_file(file.path) for file in files]
+        # Only imports and simulations see the other clients and the earlier data. Elsewhere, only these files decide.
         if not isinstance(hold_out, ImportHoldOut):
             return hold_out.mark_by_content(client, len(files), contents)
         draws = draw_by_content(contents, hold_out.seed)
@@ -174,17 +212,23 @@ class ClassFolders(RecordingSource):
             # The sides are ordered training, validation, test, unknown. So a known side wins, and training wins over
             # test.
             earlier = np.minimum(earlier, file_sides)
+            # At least one file was recognised with these settings.
             if min(file_sides) != UNKNOWN and settings in self._untraced:
                 self._untraced.remove(settings)
         return sides.choose(hold_out, client, hash_contents(contents), draws, earlier)
 
     def _find_side(self, path: Path, settings: InputSettings | None, owner: str | None) -> int:
-        """Return the side that a file had when it was cut with these settings, also if it has grown since."""
+        """Return the side that a file had when it was cut with these settings, even if it has grown since.
+
+        The result is `UNKNOWN` if none of its examples is known. With an `owner`, only that client's earlier examples
+        count.
+        """
         # Constant examples, such as silence, may be in other files too. They count only if the file has no others.
         varying = list[int]()
         constant = list[int]()
         for batch in self._cut_file(path, settings):
             for example, key in zip(batch.x, hash_rows(batch.x).tolist(), strict=True):
+                # `ptp` is the maximum minus the minimum, which is 0 for a constant example.
                 if np.ptp(example):
                     varying.append(key)
                 else:
@@ -199,6 +243,7 @@ class ClassFolders(RecordingSource):
     ) -> ClientPart | None:
         """Return the examples of these files, whose classes are `y`; None if they have none."""
         where = f"the {self.files.noun} of {client or 'the test split'}"
+        # `trains` is False if the files are only measured. All files of one of the `test_clients` become test examples.
         is_training = self._options.trains and not held_out and client not in self.test_clients
         examples = list[Array]()
         size = 0
@@ -218,6 +263,7 @@ class ClassFolders(RecordingSource):
         # All examples of one file get the same number in `persons`, a hash of their content, so that a site or a device
         # treats them as one unit.
         if self._options.owner is not None:
+            # `origins` has the client to which an import would give each file, with the file's number of examples.
             origins = [(file.origin, count) for file, count in zip(files, counts, strict=True)]
             self.origins = {**self.origins, "test" if held_out else "train": origins}
             persons = np.repeat(hash_contents(x.tobytes() for x in examples).view(np.int64), counts)
@@ -233,7 +279,10 @@ def _describe_file(file: Sorted) -> list[str]:
 
 
 def find_class_growth(task: Task, folder: Folder, files: ClassFiles) -> Growth:
-    """Return the new classes among folders of classes."""
+    """Return the classes in the `folder` that the task lacks, with their numbers of files.
+
+    The `Growth` is empty if the task is not a classifier. `files` says which files count.
+    """
     if task.kind != "classification":
         return Growth()
     layout = find_layout(

@@ -3,6 +3,12 @@
 A name alone is weak evidence: `train` may be a class, and `test` a client. So most functions here judge a name together
 with its *siblings*, the other names in the same folder. `settle` then gives each image exactly one split, because
 public data sets often list an image in several.
+
+The readers of folders in `edgetrain.datasets` call these functions, each for its own layout. A name's *words* come from
+`split_name`. A *filler* is a word such as `images`, which does not change the split that a name means. A name's *rest*
+is its words without those of splits, fillers and numbers: `("cats",)` for `cats_train2017`. *Held out* means for
+validation or testing. `plain` is a name in lower case with normalised spaces, and `Remarks` collects messages for the
+user.
 """
 
 import re
@@ -39,11 +45,13 @@ WORDS: Final = {
     **dict.fromkeys(("val", "valid", "validate", "validation"), Split.VALIDATION),
     **dict.fromkeys(("test", "testing"), Split.TEST),
 }
-#: Whole names that mean a split, if the names next to them do so too.
+#: Whole names that mean a split. `dev` and `eval` count only as whole names, and not as words within longer ones.
 SPLIT_NAMES: Final = {**WORDS, "dev": Split.VALIDATION, "eval": Split.VALIDATION}
 #: Words that a split's folder may have besides its own, as in `test_images`.
 FILLERS: Final = frozenset({"annotations", "data", "dataset", "images", "img", "imgs", "labels", "obj", "set", "split"})
+#: Names that can only mean a held-out split, such as `test_set` or `validation data`.
 HELD_OUT_SET: Final = re.compile(r"(test(ing)?|val(id(ation)?)?)[ _-]?(set|data|dataset|split)")
+# Remarks for the user. `TRAINED_ON` is for readers that do not treat such a name as a split.
 IN_TWO: Final = "Removed images from the {earlier} split that are also in the {later} split"
 TRAINED_ON: Final = Note("Used for training, although they are named like a test set", "trained_on_test_names")
 HAS_ALL: Final = "The {split} split contains all training images: they are used only for training"
@@ -51,15 +59,15 @@ NO_TEST: Final = "The data have no test split: their validation split is the tes
 
 
 def are_splits(siblings: Iterable[str]) -> bool:
-    """Return whether the files or folders in one folder are splits.
+    """Return whether all names in one folder are exactly those of splits, such as `train` and `test`.
 
-    A single name proves nothing: `train` may be a class.
+    The caller has to make sure that there are several. A single name proves nothing, because `train` may be a class.
     """
     return all(name.lower() in SPLIT_NAMES for name in siblings)
 
 
 def is_held_out(name: str) -> bool:
-    """Return whether a name is one of a test or validation split."""
+    """Return whether a name is exactly that of a test or validation split, ignoring letter case."""
     return SPLIT_NAMES.get(name.lower(), Split.TRAINING) is not Split.TRAINING
 
 
@@ -71,8 +79,8 @@ def resembles_held_out(name: str) -> bool:
 def find_held_out(siblings: Collection[str]) -> set[str]:
     """Return those of a folder's tables or subfolders that are certainly a test or validation set.
 
-    `test_set` is one beside any other data.
-    `test` may be a client, and `cats_test` too, unless all are named like splits.
+    A name such as `test_set` is one if there are any other data next to it. `test` and `cats_test` may be clients, and
+    count only if all siblings are named like splits. If all siblings would be held out, none is.
     """
     splits = splits_among_classes(siblings)
     held_out = {name for name, split in splits.items() if split is not Split.TRAINING}
@@ -85,6 +93,7 @@ def find_held_out(siblings: Collection[str]) -> set[str]:
 
 def split_name(name: str) -> list[str]:
     """Return a name's words and numbers in lower case. Both `instances_train2017` and `TrainImages` give `train`."""
+    # The inner pattern puts a space into camelCase. The outer one matches runs of letters, and runs of digits.
     return re.findall(r"[^\W\d_]+|\d+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).casefold())
 
 
@@ -95,11 +104,15 @@ def recognise_split(name: str) -> Split | None:
 
 
 def find_split_folders(siblings: Sequence[str]) -> dict[str, Split]:
-    """Return those of the folders in one folder that are splits. A word proves nothing: `test_tube` may be a camera.
+    """Return the split of each of the sibling folders that is one.
 
-    All are splits if each has a split's word. Otherwise `test` or `val_images` is one,
-    and so are names that differ only in the split, such as `cats_train` and `cats_val`.
-    `train` is one only next to another split: it may be a class.
+    A split's word in a name is not enough, because `test_tube` may be a camera. A folder with such a word is a split in
+    these cases:
+
+    - All siblings have a split's word.
+    - A sibling has the same rest and another split, as with `cats_train` and `cats_val`.
+    - It is held out and has no rest, as `test` and `val_images`.
+    - It is named for training, and a sibling is of the previous kind. Otherwise `train` may be a class.
     """
     named = {name: split for name in siblings if (split := recognise_split(name)) is not None}
     if len(named) == len(siblings):
@@ -127,6 +140,8 @@ def splits_among_classes(siblings: Collection[str], *, have_subfolders: bool = F
     # `>` between sets means: training, and at least one other split.
     if have_subfolders and len(named) == len(siblings) and {*named.values()} > {Split.TRAINING}:
         return named
+    # Each name without its fillers. The result joins two sets: names whose rest occurs with training and with another
+    # split, and names that are exactly a split's once their fillers are removed.
     bare = {name: " ".join(word for word in split_name(name) if word not in FILLERS) for name in siblings}
     return {
         **{name: split for name, split in named.items() if by_rest[rests[name]] > {Split.TRAINING}},
@@ -145,7 +160,7 @@ def _strip_filler(name: str) -> str:
 
 
 def _group_by_rest(named: Mapping[str, Split]) -> tuple[dict[str, Words], defaultdict[Words, set[Split]]]:
-    """Return each name's words that say more than its split, and the splits that occur with such words."""
+    """Return the rest of each name in `named`, and for each rest the splits of the names that have it."""
     rests = {name: tuple(word for word in split_name(name) if _has_meaning(word)) for name in named}
     by_rest = defaultdict[Words, set[Split]](set)
     for name, split in named.items():
@@ -158,14 +173,16 @@ def _has_meaning(word: str) -> bool:
 
 
 class FolderSplits:
-    """The splits of the folders below `top`, by `find_split_folders`."""
+    """Looks up the splits of the folders below `top`, as `find_split_folders` recognises them."""
 
     def __init__(self, top: Path) -> None:
         self._top = top
+        # Returns the splits of a folder's subfolders by their names. Each folder is listed only once.
         self._within = cache(lambda parent: find_split_folders([folder.name for folder in folders_in(parent)]))
 
     def find_split(self, folder: Path) -> Split | None:
         """Return a folder's split, or else that of the nearest folder above it that has one."""
+        # One pass for each level between the folder and `top`. The name of `top` itself does not count.
         for _ in folder.relative_to(self._top).parts:
             split: Split | None = self._within(folder.parent).get(folder.name)
             if split is not None:
@@ -195,7 +212,9 @@ def settle(
         members[split].add(content)
     training = members[Split.TRAINING]
     for split in (Split.VALIDATION, Split.TEST):
-        if training and training <= members[split]:  # as in the examples of Darknet and Ultralytics
+        # A held-out split that lists every training image, as in the examples of Darknet and Ultralytics, would leave
+        # nothing to train on. So here the training split keeps them.
+        if training and training <= members[split]:
             remarks.state(HAS_ALL.format(split=split))
             members[split] -= training
     # `Split` iterates in its order, so each image ends up with the last split that has it.
@@ -204,6 +223,7 @@ def settle(
         if latest[content] > split:
             remarks.add(IN_TWO.format(earlier=split, later=latest[content]), name)
     uses = _uses(set(latest.values()), remarks)
+    # Only the entries in an image's final split are used.
     used = [uses[split] if latest[content] is split else None for split, content in zip(splits, contents, strict=True)]
     counts = Counter(split for split in used if split is not None)
     if len(counts) > 1:
@@ -212,7 +232,7 @@ def settle(
 
 
 def _uses(present: set[Split], remarks: Remarks) -> dict[Split, Split]:
-    """Return how each split is used."""
+    """Return the split as which each of the `present` splits is used, by the rules in the docstring of `settle`."""
     if len(present) == 1:
         return dict.fromkeys(present, Split.TRAINING)
     if Split.TRAINING not in present:

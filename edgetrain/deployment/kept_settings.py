@@ -1,7 +1,12 @@
 """Keep the settings of `edgetrain deploy` in cdk.context.json, where a plain `cdk deploy` finds them (docs/adr/0011).
 
-Each deployment has one entry. Its key is built like those of the CDK's own lookups,
-which every release of the application accepts.
+Without them, `cdk deploy` would return to the defaults. `edgetrain deploy` calls `keep_settings`, `edgetrain remove`
+calls `forget_settings`, and `stacks/kept_settings.py` applies the settings when the application is synthesised. A
+parameter `folder` is that of the CDK application. A *setting* is a value of the CDK's context, as given with `-c
+NAME=VALUE`.
+
+Each deployment has one *entry* in the file, a JSON object with its settings. The entry's key has the same form as the
+keys of the CDK's own lookups, because every release of the application accepts such keys.
 """
 
 import json
@@ -16,16 +21,22 @@ from edgetrain.common.locks import lock_folder
 from edgetrain.common.whole_files import save_file
 from edgetrain.errors import UsageError
 
+#: Parses what `Destination.key` builds.
 KEY: Final = re.compile(
     r"edgetrain-settings:account=(?P<account>[^:]+):prefix=(?P<prefix>[^:]*):region=(?P<region>[^:]+):target=(?P<target>[^:]+)"
 )
-#: These choose the deployment, and so the entry. They are not in it.
+#: The settings that choose which deployment is meant, and so which entry applies. They are never stored in an entry.
+#: `site` chooses between the operator's application and a site's.
 CHOOSING_SETTINGS: Final = frozenset({"prefix", "site", "target"})
 
 
 @dataclass(frozen=True, kw_only=True)
 class Destination:
-    """What tells one deployment from another. The `target` is `host` for the embedded cloud."""
+    """The values that identify a deployment.
+
+    The `prefix` begins the names of its stacks, and may be empty. The `target` is `aws`, or `host` for the embedded
+    cloud.
+    """
 
     account: str
     region: str
@@ -51,9 +62,9 @@ def list_destinations(keys: Iterable[str]) -> list[Destination]:
 
 
 def read_context_file(folder: Path) -> dict[str, Any]:
-    """Return all of the folder's cdk.context.json; nothing if there is none.
+    """Return the whole content of the folder's cdk.context.json, or an empty dict if the file does not exist.
 
-    Raise `UsageError` if it is unreadable or damaged.
+    Raise `UsageError` if the file is unreadable or damaged.
     """
     file = folder / CONTEXT_FILE
     remedy = "repair it, or delete it and run `edgetrain deploy`, which writes its settings again"
@@ -71,11 +82,12 @@ def read_context_file(folder: Path) -> dict[str, Any]:
 
 
 def keep_settings(folder: Path, destination: Destination, settings: Mapping[str, str]) -> None:
-    """Replace a deployment's entry, and leave the rest of the file.
+    """Replace a deployment's entry, and leave the rest of the file unchanged. Empty values are not stored.
 
-    Raise `UsageError` if it is damaged, or cannot be written.
+    Raise `UsageError` if the file is damaged, or cannot be written.
     """
     entry = {name: value for name, value in sorted(settings.items()) if value and name not in CHOOSING_SETTINGS}
+    # The lock keeps two commands that run at once from overwriting each other's entries.
     with lock_folder(folder):
         context = read_context_file(folder)
         if context.get(destination.key) != entry:

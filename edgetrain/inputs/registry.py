@@ -2,6 +2,10 @@
 
 A *kind* is what a model takes, and a *format* is how files store it. One kind may have several formats, as images have
 COCO and YOLO. Several kinds may share one: both tables and logs read `csv`. `base.py` has their classes.
+
+The code that opens data, the command line, sites and the API look kinds and formats up here, so that they need no list
+of their own. Each kind is declared in the `spec.py` of its package. A *data option* is an option that says how the
+user's files are read, such as `--window`.
 """
 
 from collections.abc import Collection
@@ -15,7 +19,7 @@ from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.inputs.tables.spec import TABLES
 
-#: A format that several kinds read belongs to the first, unless a task or an option chooses another.
+#: The order matters: a format that several kinds read belongs to the first, unless a task or an option chooses another.
 KINDS: Final[list[InputKind]] = [
     TABLES,
     ARRAYS,
@@ -39,7 +43,10 @@ def list_formats() -> dict[str, FileFormat]:
 
 
 def list_owner_formats() -> list[str]:
-    """Return the names of the formats that a site or a device can have."""
+    """Return the names of the formats in which a site or a device can have its data.
+
+    A format that always divides its examples among several clients is left out, because a site or device is one client.
+    """
     return [name for name, one in list_formats().items() if not one.names_clients]
 
 
@@ -55,7 +62,11 @@ def list_readers(format_name: str) -> list[InputKind]:
 
 
 def choose_kind(format_name: str, given: Collection[str]) -> InputKind:
-    """Return the kind of a new task from files in this format. `given` are the names of the user's data options."""
+    """Return the kind of a new task from files in this format. `given` has the names of the user's data options.
+
+    An option in a kind's `chosen_by` selects that kind. For example, `csv` means a table, but with `window` or `ahead`
+    a log.
+    """
     readers = list_readers(format_name)
     return next((kind for kind in readers if any(name in given for name in kind.chosen_by)), readers[0])
 

@@ -8,6 +8,19 @@
   the queued images.
 
 Training is separate from both: see `joining.py` and `training.py`.
+
+`open_device` in `starting.py` creates the `Device`. `Answerer` (`answering.py`) stands between it and the input. The
+terms in this file:
+
+- An *instance* is what the model gives one *answer* (a prediction) for: a row, an image, or a *window*, which is a
+  stretch of a sensor's log or of a sound. A model's *follower* cuts such recordings into windows.
+- A `Running` is a loaded version, and its `Predictor` runs the model. The predictor's `interface` says what the model
+  takes and returns.
+- The *owner* is the person who runs the device. An answer is *doubtful* if the model is unsure of it. Doubtful input
+  can be *kept* on the device for the owner to label, and a detector's images can be *queued* as feedback for the API.
+- *Counts* are histograms of the input and the answers. If the owner shares them, reports carry them in *parts*.
+- A roll-out may proceed in *stages*, each with more devices. The server judges a stage by the devices' counts.
+- A *poll* is the request that asks which version should run. A *report* sends the device's state.
 """
 
 import math
@@ -49,7 +62,11 @@ from edgetrain.models.inference.predictor import Predictor
 
 @dataclass(frozen=True)
 class Seen:
-    """Answers, the version that gave them, and the doubtful detections in the first image, reported or not."""
+    """The result of one prediction: the answers, and the number of the version that gave them.
+
+    `doubtful` has the doubtful detections in the first image. It may include some whose score is too low for them to be
+    among the answers.
+    """
 
     version: int
     answers: Answers
@@ -99,7 +116,9 @@ class Device:
         self._has_checked_personal = False
         self._keeper = keeper
         self._watcher = watcher
+        # The API's settings for sharing counts, from the last poll. None unless a staged roll-out asks for counts.
         self._stage: Stage | None = None
+        # Lets the previous version answer the same input during a stage, within a time limit.
         self._shadow = Shadow()
         self.task = task
         self.models = models
@@ -109,9 +128,11 @@ class Device:
         self._choice = choice
         self._say = say
         self.clock = clock
-        # Both are reported. In spite of its name, the first counts all answered instances, also rows and windows.
+        # Both numbers go into reports. `_image_count` counts all answered instances, including rows and windows, and
+        # `_errors` those on which the model has failed.
         self._image_count = self._errors = 0
-        #: The state that the API knows from the last report. None makes the next report due at once.
+        #: The state that the API knows from the last report (`news` in `_report`). None makes the next report due at
+        #: once.
         self._reported: tuple[object, ...] | None = None
         #: Why the last poll's version was not installed.
         self._obstacle: DeviceProblem | None = None
@@ -119,7 +140,7 @@ class Device:
         self._reported_at = self._kept_at = 0.0
         # The API's reason for giving this device no version, at the last poll.
         self._refusal = ""
-        #: The seconds that the API requested at the last poll, or 0.
+        #: The seconds that the API asked the device to wait before its next poll, or 0.
         self.requested_pause = 0.0
 
     # --- predictions
@@ -137,6 +158,8 @@ class Device:
         while (running := self.models.running) is not None:
             if (misfit := self._explain_misfit(running.predictor, has_camera=has_camera)) is None:
                 return running.predictor
+            # The arguments are a test of the previous version, the version that has failed, and the cause to report.
+            # The result is a message if the previous version has taken over.
             message = self.models.fall_back_if(
                 lambda previous: self._explain_misfit(previous.predictor, has_camera=has_camera) is None,
                 running,
@@ -148,9 +171,10 @@ class Device:
         return None
 
     def check_personal(self) -> None:
-        """Raise `UsageError` if personal models are wanted, and the first version that runs cannot have any.
+        """Raise `UsageError` if the owner wants personal models, and the first version that runs cannot have one.
 
-        A later version answers without one, because the owner's choice must not fail a roll-out.
+        A *personal* model is a version that the device has trained further on its own examples. Later versions are not
+        checked, because the owner's choice must not fail a roll-out. Such a version answers without a personal model.
         """
         if self.personal is None or self._has_checked_personal or (running := self.models.running) is None:
             return
@@ -193,15 +217,17 @@ class Device:
         if running is None or answer is None:
             return None
         self._image_count += len(inputs)
+        # `answer` has the version's number, the answers, and the doubtful detections.
         seen = Seen(*answer)
         if seen.answers.counts is not None:
             self._watcher.count(running, self._add_previous_answers(seen.answers.counts, inputs))
         return seen
 
     def _add_previous_answers(self, counts: Counts, inputs: Inputs) -> Counts:
-        """Return the counts, with those of the previous version's answers for the same inputs.
+        """Return `counts`, extended by the counts of the previous version's answers to the same inputs.
 
-        These are added only if a roll-out's stage asks for that version, and the owner shares counts.
+        They are extended only if a roll-out's stage asks for a comparison with that version, and the owner shares
+        counts. A device that runs its owner's model (`OwnModel`) has no previous version.
         """
         wanted = self._stage.compared_version if self._stage else None
         if wanted is None or self._watcher.sharing is None or isinstance(self.models, OwnModel):
@@ -212,10 +238,10 @@ class Device:
         return self._shadow.add_answers(counts, previous, inputs)
 
     def end_input(self) -> None:
-        """Handle the end of the input.
+        """Handle the end of a finite input, such as a file.
 
-        A large input counts as a whole day, and is checked for drift at once. During a staged roll-out, one last report
-        becomes due.
+        Drift is normally judged once a day. A large input counts as a whole day, and is judged at once. During a staged
+        roll-out, one last report becomes due.
         """
         running = self.models.running
         self._watcher.end_days(running.version if running else None, has_input_ended=True)
@@ -228,6 +254,7 @@ class Device:
         seen = self.predict(windows.inputs, running)
         follower = find_follower(predictor)
         if seen is not None and self._keeper is not None and follower is not None and _can_keep_windows(predictor):
+            # `index` is the window's position in the batch, and `label` the class that the model has answered.
             for index, label in list_doubtful_windows(seen.answers):
                 self._keeper.offer_window(
                     follower, windows.part(index, index + 1), label, seen.answers.labels, predictor.label_column
@@ -247,11 +274,14 @@ class Device:
         running = self.models.running
         body = image.body
         if running is not None and running.predictor.interface.takes == "pictures":
-            image.example(running.predictor.interface)  # so that an error is about the image, not about a row
+            # The image is decoded here, so that an error is about the image, and not about a row of a batch. The image
+            # caches the result.
+            image.example(running.predictor.interface)
         seen = self.predict([image])
         if seen is None:
             return None
         interface = seen.answers.interface
+        # None unless the model is a detector.
         detections = seen.answers.detections
         if self._keeper is not None and _can_keep(interface):
             self._keeper.offer(
@@ -264,13 +294,15 @@ class Device:
         if detections is None:
             return seen
         now = self.clock()
-        # With `abs`, a clock that was set back does not prolong the pause.
+        # An image is queued if the pause since the last queued one is over, and `--send` selects it. With `abs`, a
+        # clock that was set back does not prolong the pause.
         if abs(now - self._kept_at) >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
             self._kept_at = now
             self._queue_image(body, seen)
         return seen
 
     def _queue_image(self, body: bytes, seen: Seen) -> None:
+        """Queue an image for the API as a JPEG of limited size, with a `Sighting` that records its detections."""
         sighting = Sighting(
             id=uuid.uuid4().hex,
             task=self.task,
@@ -296,12 +328,14 @@ class Device:
             DeviceRefused: the API does not accept this device.
         """
         self.requested_pause = 0
+        # With the ETag of the previous poll, the API sends the assigned version only if it has changed.
         assigned = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep)
         download_error = None
         self.requested_pause = assigned.seconds
         self._stage = assigned.stage
         try:
             message = self.models.update(assigned, self._api.transfers.download)
+            # `is_overriding` means that the owner's model is another version than the assigned one.
             self._obstacle = "own_model" if isinstance(self.models, OwnModel) and self.models.is_overriding else None
         except ReleaseRefused as error:
             message = f"rejected a new version: {error}"
@@ -315,7 +349,8 @@ class Device:
             self._obstacle = "download_failed"
         if message is not None:
             self._say(message)
-        # The answer to a report says why a device is refused its version, and tells the operator.
+        # A changed refusal makes the report urgent: the API's answer to a report says why the device is refused its
+        # version, and the report also informs the operator.
         self._report(
             assigned.report_seconds or limits.DEVICE_REPORT_SECONDS, is_urgent=assigned.refusal != self._refusal
         )
@@ -331,7 +366,10 @@ class Device:
         self._send()
 
     def sum_up_refusals(self) -> RefusedInput | None:
-        """Return what the running version has refused of the latest input, and keep that for the next start."""
+        """Return a summary of the latest input that the running version has refused, or None if there is none.
+
+        A summary that makes the device unhealthy is also stored for the next start.
+        """
         running = self.models.running
         return self.health.sum_up(running.version if running else None)
 
@@ -344,14 +382,17 @@ class Device:
         running = self.models.running
         failure = self.models.state.failure
         checked: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]
+        # `dict.fromkeys` removes a duplicate, because both may be the same problem of the disk.
         problems = tuple(problem for problem in dict.fromkeys(checked) if problem is not None)
         refused = self.sum_up_refusals()
-        # Occasional bad input is news only once, so that it does not multiply a fleet's requests.
+        # A report is due at once if `news` changes. So `news` has a refusal's cause only if much input was refused.
+        # Occasional bad input changes it only once, through `has_refused`, and does not multiply a fleet's requests.
         serious = (refused.cause, refused.columns) if refused is not None and is_serious(refused) else None
         version = running.version if running else None
         news = (version, failure, problems, serious, self.health.has_refused)
         watcher = self._watcher
         is_due = news != self._reported or is_urgent or abs(self.clock() - self._reported_at) >= seconds
+        # Judging a day that is over may produce parts of counts. A stage gets its counts before the day's end.
         watcher.end_days(version)
         if is_due and self._stage:
             watcher.share_early(self._stage.share_seconds)
@@ -368,6 +409,7 @@ class Device:
             software=__version__,
             problems=problems,
             refused=refused,
+            # The number of all answers of this version is sent only during a stage, or if the owner shares counts.
             answered=watcher.get_answered(running.version) if running and (self._stage or watcher.sharing) else None,
         )
         if part is None:
@@ -385,6 +427,7 @@ class Device:
         self._reported_at = self.clock()
 
     def _send_report(self, report: DeviceReport) -> None:
+        """Send one report. If the API demands a newer Edgetrain, show that to the owner instead of raising an error."""
         try:
             self._api.report(report)
         except ApiRefused as error:

@@ -1,8 +1,20 @@
 """Read a device's input from one file, or from a folder that is watched for new and changed files.
 
-Images, arrays and workbooks are read whole, and again if they change. Texts and recordings are followed while they grow
-(`growing.py`), so that only their new part is answered. No file is skipped silently: it is answered, or a message names
-it or its kind.
+Images, arrays and workbooks are read whole, and again if they change. Texts and recordings are *followed* while they
+grow (`growing.py`), so that only their new part is answered. No file is skipped silently: it is answered, or a message
+names it or its kind.
+
+`sources.py` creates `Files` for `--input` and `--camera`, and `Runner` (`running.py`) calls its `read` repeatedly. To
+*answer* input is to run the model on it, which the caller does with each thing that `read` yields:
+
+- An `InputImage`.
+- A `Chunk`, which is a piece of a file with a function that turns it into *parts*, such as rows. The function is called
+  again if another version of the model takes over, because that may expect other columns.
+- A `Notice` for the device's owner, or an error. Errors are yielded and not raised, so that reading continues.
+
+The `Predictor` is the running version. A *recording* is a sensor's log or a sound, which the version's *follower* cuts
+into *windows* that are answered one by one. A file's `Progress` has its modification time and size, and for a followed
+file how many bytes were answered. With `--resume`, `Answered` stores that on the disk.
 """
 
 import time
@@ -37,13 +49,13 @@ IMAGE_ENDINGS: Final = frozenset(own_formats())
 ENDINGS: Final = IMAGE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *TABLES.endings} - {".txt"}
 #: Files that are read only whole.
 WHOLE_ENDINGS: Final = frozenset({".json", *ARRAY_ENDINGS, ".xlsx", ".xls", ".xlsm", ".ods", ".parquet"})
-#: Files that are renamed when they are complete.
+#: Files that their writer renames when they are complete. They are skipped without a notice.
 UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
-#: After so many seconds without a change, a file's last line does not wait for its line end.
+#: A file is *quiet* after this many seconds without a change. Its last line may then be answered without a line end.
 QUIET_SECONDS: Final = 5.0
-#: A file that was seen growing is expected to grow again for so many seconds.
+#: A file that was seen growing is expected to grow again within this many seconds (one day).
 GROWING_SECONDS: Final = 86_400
-#: The most kinds of skipped files that are named.
+#: The maximum number of messages about skipped files and unreadable folders, over the life of a source.
 MAX_NOTICES: Final = 100
 
 
@@ -86,9 +98,9 @@ class Files(Source):
         self._options = options or {}
         # By a file's name: its state when it was last read.
         self._seen: dict[str, Progress] = {}
-        #: The texts, each with the time at which its last change was seen.
+        #: By a file's name: the reader that follows it, and the `clock`'s time at which its last change was seen.
         self._growing: dict[str, tuple[GrowingFile, float]] = {}
-        #: The endings, the binary files and the faults of folders that were named.
+        #: What has had its message already: skipped endings, the names of binary files, and the errors of folders.
         self._named: set[str] = set()
         self._is_first = True
         self.pause = pause
@@ -107,6 +119,7 @@ class Files(Source):
         if self._is_first:
             self._is_first = False
             self._seen = {} if self._answered is None else self._answered.load(files)
+        # Files that no longer exist are forgotten.
         self._seen = {name: progress for name, progress in self._seen.items() if name in files}
         self._growing = {name: file for name, file in self._growing.items() if name in files}
         if self._answered is not None:
@@ -120,7 +133,10 @@ class Files(Source):
         self.has_ended = not self._is_watched
 
     def _list(self, predictor: Predictor) -> tuple[dict[str, Path], list[Input]]:
-        """Return the files to read by their names, and a message for each new kind of thing that is not read."""
+        """Return the files to read, by their paths relative to the folder, and messages about what is not read.
+
+        There is one message for each skipped ending and each error of listing, and only when it first occurs.
+        """
         files = dict[str, Path]()
         faults = list[DataFileInvalid]()
         problems = dict[str, Input]()
@@ -147,7 +163,10 @@ class Files(Source):
         return files, [problems[key] for key in new]
 
     def _read_changes(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
-        """Yield what a file has, if it has changed, or if its last line has waited long enough."""
+        """Yield the new input in one file, and record its progress.
+
+        There is new input if the file has changed, or if its last line or window has waited long enough for more bytes.
+        """
         status = path.stat()
         before = self._seen.get(name)
         now = Progress(status.st_mtime_ns, status.st_size)
@@ -155,7 +174,8 @@ class Files(Source):
         is_new = before is None or before[:2] != now[:2]
         if is_new:
             self._seen[name] = now
-            # If a later start continues, a text may still grow.
+            # A text counts as complete in the only pass over a file, and in the last pass over a watched folder. The
+            # exception is a folder with `--resume`: its texts may still grow before the next start continues them.
             is_finished = (is_last and self._answered is None) or not self._is_watched
             try:
                 yield from self._read(predictor, name, path, before, is_last=is_finished)
@@ -173,6 +193,7 @@ class Files(Source):
         is_quiet = unchanged_seconds >= QUIET_SECONDS
         if was_waiting and (is_quiet or is_last):
             yield from growing.settle(predictor, is_quiet=is_quiet)
+        # The time and the size are recorded only when nothing waits, because they mark the file as completely answered.
         if not growing.is_waiting and (is_new or was_waiting):
             self._record(name, growing.progress._replace(changed_ns=now.changed_ns, size=now.size))
         # Each followed file takes memory. Above the limit, one at rest is reduced to its progress, from which it is
@@ -191,12 +212,14 @@ class Files(Source):
     ) -> Iterator[Input]:
         """Yield the input in a new or changed file, in the way that its ending and the version require."""
         ending = path.suffix.lower()
+        # This gives the readers the file's name for their messages, and the user's options.
         origin = InputOrigin(name, self._reading, self._options)
         if ending in IMAGE_ENDINGS:
             if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
                 raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
             yield InputImage(name, TrustedImage(path.read_bytes()))
-        # The baseline kinds are arrays, images and tables. Each instance is a chunk, so a bad one is refused alone.
+        # The *baseline* kinds of input are arrays, images and tables, whose JSON files list single instances. Each
+        # instance becomes a separate chunk, so that an invalid one does not cost the others their answers.
         elif ending == ".json" and find_served_kind(predictor.interface).is_baseline:
             for row, instance in enumerate(read_json_instances(path)):
                 yield Chunk(partial(self._read_instance, name, row, instance), predictor)
@@ -213,6 +236,8 @@ class Files(Source):
                 else GrowingFile(path, origin, predictor, before, lambda done: self._record(name, done))
             )
             self._growing[name] = file, self._clock()
+            # The file stays empty as long as its chunks have nothing but notices. That is an error only if this one
+            # reading is both the first and the last, because the file may otherwise still grow.
             is_empty = True
             for part in file.read(predictor, is_last=is_last):
                 yield part
@@ -222,7 +247,9 @@ class Files(Source):
                 lack = "rows" if find_follower(predictor) is None else "whole window"
                 raise InputInvalid(f"{name} has no {lack}: expected at least one")
         else:
-            self._growing.pop(name, None)  # a workbook with the name of a text looked like one while it was empty
+            # The file is read whole. It may have been followed before: a workbook with a text file's ending looks like
+            # text while it is empty.
+            self._growing.pop(name, None)
             read = partial(read_file, path=path, reading=self._reading, options=self._options)
             yield Chunk(partial(CompleteInput, name, read), predictor)
 
@@ -236,6 +263,7 @@ class Files(Source):
             yield Notice(f"{name} is skipped, because it is a binary file")
 
     def _read_instance(self, name: str, row: int, instance: object, predictor: Predictor) -> list[Part]:
+        """Return the parts of the chunk for one instance of a JSON file: the parsed instance, or its error."""
         return [parse_instance(predictor, instance, self._reading, name, "row", row)]
 
 
@@ -248,4 +276,5 @@ def _can_follow(predictor: Predictor, path: Path, origin: InputOrigin) -> bool:
     """Return whether a version reads a file while it grows."""
     if (follower := find_follower(predictor)) is not None:
         return follower.can_follow(path, origin)
+    # `form` has the columns of a version that takes tables. Those are followed if they are text, such as CSV.
     return predictor.form is not None and sheets.is_text(path)

@@ -2,6 +2,14 @@
 
 A file may also be replaced by another of the same name. To notice that, the first and the last bytes of what was read
 are compared with the file before each further read.
+
+`Files` (`folders.py`) keeps one `GrowingFile` for each such file. It calls `read` when the file has changed, and
+`settle` while the file's end is waiting. Both yield input for the device to *answer*, which means to run the model on
+it. The `Predictor` is the running version of the model.
+
+The bytes go to a *reader*: `Lines` for text, or `BinaryRecording` for sound. A reader's `waiting` is the number of a
+line that is not complete yet, or None. Its `cutting` cuts a log or a sound into *windows*, the stretches that the model
+takes as examples. Its `flush` yields what is waiting, as if the file had ended.
 """
 
 import hashlib
@@ -35,7 +43,15 @@ class GrowingFile:
         before: Progress | None,
         record: Callable[[Progress], None],
     ) -> None:
-        """`before` is the progress of an earlier start, and `record` receives that of this one."""
+        """Prepare to follow a file. Nothing is read yet.
+
+        Args:
+            path: the file.
+            origin: the file's name for messages (`where`), and the user's options for reading it.
+            predictor: the running version, which decides whether the file is read as text or as bytes.
+            before: how far the file was answered earlier, or None. The first `read` continues from there.
+            record: receives the progress after each piece that was answered.
+        """
         self._path = path
         self._origin = origin
         self._before = before
@@ -44,8 +60,10 @@ class GrowingFile:
         self._begin()
 
     def _begin(self) -> None:
+        """Reset the state, so that the file is read from its first byte."""
         is_json = self._path.suffix.lower() in JSON_LINES_ENDINGS
         self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
+        # The number of bytes that were read, and the first and the last `KNOWN_BYTES` of them.
         self._offset = 0
         self._head = b""
         self._tail = b""
@@ -62,17 +80,17 @@ class GrowingFile:
 
     @property
     def is_waiting(self) -> bool:
-        """Return whether its last row or window has no answer yet."""
+        """Return whether the file's last row or window has no answer yet."""
         return self._reader.waiting is not None or self._reader.cutting.is_waiting
 
     @property
     def can_be_reopened(self) -> bool:
-        """Return whether its `progress` is all that a new reader needs to continue."""
+        """Return whether a new `GrowingFile` could continue from `progress`, so that this one may be dropped."""
         return self._before is None and not self.is_waiting
 
     @property
     def lacks_windows(self) -> bool:
-        """Return whether it is a recording that has given no window."""
+        """Return whether the file is a recording that has had data, but not enough for one window."""
         return self._reader.cutting.lacks_windows
 
     def read(self, predictor: Predictor, *, is_last: bool) -> Iterator[Input]:
@@ -83,6 +101,8 @@ class GrowingFile:
         with self._path.open("rb") as file:
             if self._before is not None:
                 self._continue(predictor, file, self._before)
+            # If either end of the part that was read has changed, the file was replaced. Otherwise reading the tail has
+            # moved the file's position to the first new byte.
             head = self._drop_header(file.read(min(self._offset, KNOWN_BYTES)))
             file.seek(self._offset - len(self._tail))
             if (head, file.read(len(self._tail))) != (self._drop_header(self._head), self._tail):
@@ -92,6 +112,7 @@ class GrowingFile:
             while piece := self._take(file, PIECE_BYTES):
                 self.has_grown = self.has_grown or was_read
                 yield from self._reader.read(predictor, piece)
+                # The generator resumes only after the caller has answered the piece, so it may now be recorded.
                 self._record(self.progress)
         if is_last:
             yield from self._reader.read(predictor, b"", is_last=True)
@@ -125,13 +146,18 @@ class GrowingFile:
         # A size is stored only once the whole file was answered, including a last line without a line end.
         elif before.size:
             self._reader.count_rest_as_answered(predictor)
-        elif is_forecaster(predictor):  # a meter may pause within a line for longer than a restart takes
+        # A meter may pause within a line for longer than a restart takes. So a forecast's log counts as growing, and
+        # `settle` does not take its last line for complete.
+        elif is_forecaster(predictor):
             self.has_grown = True
         self._before = None
         file.seek(0)
 
     def _drop_header(self, head: bytes) -> bytes:
-        """Return a file's first bytes without those into which a recorder writes the length when it ends."""
+        """Return a file's first bytes for comparison, without the header if it is a binary recording.
+
+        A recorder writes the length into the header when it ends, which must not look like a replacement of the file.
+        """
         return head[HEADER_BYTES:] if self._is_binary else head
 
     def _take(self, file: BinaryIO, count: int) -> bytes:

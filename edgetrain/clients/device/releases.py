@@ -2,6 +2,14 @@
 
 A *release* is the folder of one version. It is downloaded under a temporary name and then renamed, so an interruption
 never leaves an incomplete release.
+
+`models.py` and `installed.py` decide which releases exist and which one runs. A parameter `release` is the folder's
+name, which consists of the version's number and a hash of its manifest. The *manifest* lists the version's files with
+their SHA-256, and an `Offer` is a version whose signed manifest has been verified (`offers.py`).
+
+Besides the model, a release has two files that earlier devices did not download. The *self-test* is an input with its
+expected output, and the *reference* has the histograms with which the device compares its input to detect drift. `Disk`
+has the operations on the file system, so that tests can make them fail.
 """
 
 from collections.abc import Iterable
@@ -42,6 +50,7 @@ class Releases:
             entries = [
                 entry for entry in select_device_files(manifest) if not is_earlier or entry.name != keys.SELF_TEST_FILE
             ]
+            # A release works without its reference. If the file exists, it has to be intact.
             if not (folder / keys.REFERENCE_FILE).exists():
                 entries = [entry for entry in entries if entry.name != keys.REFERENCE_FILE]
             intact = all(sha256_of_file(folder / entry.name) == entry.sha256 for entry in entries)
@@ -61,6 +70,8 @@ class Releases:
     def fetch(self, offer: Offer, download: Download) -> None:
         """Download a version unless it exists. The manifest, and then the folder's final name, are written last.
 
+        `download(url, size, start)` yields a file's bytes from the position `start` on.
+
         Raises:
             ApiUnavailable: a download failed, or differs from the manifest.
                 The next call continues with what has arrived.
@@ -68,12 +79,15 @@ class Releases:
         """
         target = self.path(offer.release)
         files = {entry.name: TaskFile(url=url, sha256=entry.sha256, size=entry.size) for entry, url in offer.files}
+        # The release is intact, and can lack only its reference.
         if self.manifest(offer.release) is not None:
             if (name := keys.REFERENCE_FILE) in files:
                 with suppress(OSError):  # a full disk must not prevent a rollback; the device reports it
                     download_file(self._disk, target / name, files[name], download, name)
             return
         unfinished = target.with_name(target.name + UNFINISHED)
+        # This removes a damaged release of this name, and the incomplete downloads of other versions. This version's
+        # own incomplete download stays, and is continued.
         for path in {target, *self._folder.glob(f"*{UNFINISHED}")} - {unfinished}:
             self._disk.remove(path)
         try:
@@ -81,6 +95,7 @@ class Releases:
             for name, file in files.items():
                 download_file(self._disk, unfinished / name, file, download, name)
             write_file(self._disk, unfinished / keys.MANIFEST_FILE, [offer.manifest_body])
+            # The folder's entries reach the disk before the rename, so a power failure cannot leave a partial release.
             self._disk.sync_folder(unfinished)
             self._disk.replace(unfinished, target)
         except OSError:
@@ -89,7 +104,7 @@ class Releases:
         self._disk.sync_folder(self._folder)
 
     def sweep(self, keep: Iterable[str | None], *, keeps_download: bool = False) -> None:
-        """Remove all releases except these, and an incomplete download unless it is kept."""
+        """Remove all releases except those named in `keep`, and also incomplete downloads unless `keeps_download`."""
         kept = set(keep)
         for path in self._folder.iterdir():
             if path.name not in kept and not (keeps_download and path.name.endswith(UNFINISHED)):

@@ -1,4 +1,13 @@
-"""Store a strategy's state on a device or a site, and the client's own model if the run is personalised."""
+"""Store a strategy's state on a device or a site, and the client's own model if the run is personalised.
+
+Some strategies keep arrays at each client from one round to the next: the client's *state*. In a *personalised* run,
+the strategy's client side also derives a model for this client from the global model and that state (ADR 33).
+
+`Turns.state_of` (`turn.py`) creates a `StrategyStateFiles` for each round's work. The files are in the client's own
+bucket or folder (`DurableFolder`), and `ClientStates` stores each state under the update that was made with it. An
+update has *counted* if its round accepted it. A client continues from the state of its last counted update, and so
+never from an attempt that was late or refused. The *owner* is whoever runs the client.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -18,15 +27,18 @@ from edgetrain.storage.folder import DurableFolder
 
 @dataclass(frozen=True)
 class StrategyStateFiles:
-    """The state for one piece of work.
-    `last` is the client's last counted update, and `code` the source of a user's strategy.
+    """One client's stored state, as one round of training or evaluation sees it.
+
+    `last` identifies the client's last counted update, and is None if none has counted in this run. `code` is the
+    source of a strategy that the user has written, and is empty for a built-in one.
     """
 
     states: ClientStates
     settings: ClientSettings
     last: CountedUpdate | None
     code: bytes
-    #: False if sites mask among peers: two sums that differ only in one site's state would show that site alone.
+    #: Whether the client may continue with an empty state if its state is lost. False if sites mask among peers,
+    #: because two sums that differ only in one site's state would reveal that site.
     may_begin_anew: bool = True
 
     def read(self, note: Callable[[str], None]) -> ClientState:
@@ -46,7 +58,7 @@ class StrategyStateFiles:
             return {}
 
     def keep(self, round_number: int, update: TrainedUpdate) -> None:
-        """Store the state that goes with an update."""
+        """Store the state that goes with an update, before that is sent. Do nothing if the strategy has no state."""
         if self.settings.has_state:
             self.states.keep(round_number, update.body, update.state, self.last)
             # Until an update of this run has counted, the states of old runs are cleared from a folder.
@@ -54,7 +66,7 @@ class StrategyStateFiles:
                 _delete_old_states(self.states.store, self.states.run_id)
 
     def own_model(self, spec: TaskSpec, model: Tensors, state: ClientState) -> Tensors | None:
-        """Return the client's own weights for a global model; None if the run is not personalised."""
+        """Return the client's own weights, given the global `model`; None if the run is not personalised."""
         client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         return None if client_side is None else own_weights(client_side, spec, model, state)
 
@@ -68,6 +80,7 @@ def _delete_old_states(store: DurableFolder, current_run: str) -> None:
     runs: dict[str, list[StoredVersion]] = {}
     for version in sorted(store.versions(keys.STATES_PREFIX), key=lambda version: version.stored_at, reverse=True):
         match = keys.CLIENT_STATE.match(version.key)
+        # A state is directly in its run's folder, whereas the client's own model is in the subfolder `own/`.
         if match is not None and match["run"] != current_run and "/" not in version.key[match.end() :]:
             runs.setdefault(match["run"], []).append(version)
     # `runs` is ordered from the newest. The current run takes one of the `RUNS_WITH_STATE` places.

@@ -1,4 +1,9 @@
-"""Collect what an import leaves out or changes, for the messages at its end."""
+"""Collect what an import leaves out or changes, for the messages at its end.
+
+The readers of data in `edgetrain.datasets` and `edgetrain.inputs` pass one `Remarks` around while they read, so that
+the user gets one sentence for each kind of event, and not one for each file. A *remark* is the fixed text that
+describes such a kind, and also serves as its key. A *name* says where it occurred, and is usually that of a file.
+"""
 
 from collections import Counter
 from collections.abc import Collection
@@ -18,24 +23,28 @@ class Remarks:
         self._names: dict[str, dict[str, None]] = {}
 
     def state(self, sentence: str) -> None:
-        """Add a sentence that has no number and no names."""
+        """Add a remark that is a whole sentence, and is shown without a number or names."""
         self._names.setdefault(sentence, {})
 
     def add(self, remark: str, name: str, count: int = 1) -> None:
-        """Count an occurrence in `name`."""
+        """Count `count` occurrences of a remark in `name`. Its sentence has the form `remark: 3 (a.jpg, b.jpg)`."""
         self._counts[remark] += count
         self.name(remark, name)
 
     def name(self, remark: str, name: str) -> None:
-        """Add a name to a remark that has no number."""
+        """Add a name to a remark without counting. Unless `add` counts it, its sentence has the form `remark: a, b`."""
+        # `repr` escapes a name with control characters, such as a line break.
         self._names.setdefault(remark, {})[name if name.isprintable() else repr(name)] = None
 
     def count(self, *remarks: str) -> int:
-        """Return the occurrences of these remarks together."""
+        """Return the total number of occurrences that `add` has counted for these remarks."""
         return sum(self._counts[remark] for remark in remarks)
 
     def drop(self, remark: str, name: str | None = None) -> None:
-        """Remove a remark, if it was made; or only one name of a remark that has no number."""
+        """Remove a remark from the sentences, or with `name` only that name. A remark goes with its last name.
+
+        The counts are not changed, so `name` is only for a remark that has no number.
+        """
         names = self._names.get(remark, {})
         if name is not None:
             names.pop(name, None)
@@ -43,9 +52,10 @@ class Remarks:
             self._names.pop(remark, None)
 
     def sentences(self, only: Collection[str] | None = None) -> list[str]:
-        """Return the remarks, or `only` some, in the order in which they first occurred.
+        """Return a sentence for each remark, or for those in `only`, in the order in which they first occurred.
 
-        Each has all its names. A remark that is a `Note` keeps the code by which programs recognise it.
+        A sentence lists all names of its remark. If the remark is a `Note`, which is a string with a code by which
+        programs recognise it, the sentence has that code too.
         """
         return [keep_code(self._describe(remark), remark) for remark in self._names if only is None or remark in only]
 

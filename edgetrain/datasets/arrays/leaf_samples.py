@@ -1,4 +1,11 @@
-"""Convert the samples of one user in LEAF's files from parsed JSON."""
+"""Convert the samples of one user in LEAF's files from parsed JSON into arrays.
+
+LEAF is a benchmark for federated learning. Its files have an entry `{"x": [...], "y": [...]}` for each *user*, who
+becomes a client, and a *sample* is one example. `leaf.py` streams the files, and calls this module for each user.
+
+An input is a list of numbers, which may be nested. For a task with an alphabet it may be a string, whose label is the
+next character (`leaf_text.py`). `where` names the file and the user at the beginning of a message.
+"""
 
 import json
 import reprlib
@@ -18,7 +25,7 @@ from edgetrain.tasks.base import Task
 
 
 def read_user_lists(where: str, data: Any) -> tuple[list[Any], list[Any]]:
-    """Return `x` and `y` of one user.
+    """Return the lists `x` and `y` from `data`, the parsed entry of one user.
 
     Raises:
         DataFileInvalid: one of them is missing.
@@ -32,7 +39,8 @@ def read_user_lists(where: str, data: Any) -> tuple[list[Any], list[Any]]:
 def read_samples(task: Task, where: str, x: list[Any], y: list[Any]) -> tuple[Array, Array]:
     """Return samples in the task's format, `x` [n, ...] and `y` [n].
 
-    Labels are the classes' numbers or names, or characters.
+    The given labels may be the classes' numbers or names, or characters. The returned ones are numbers. A text becomes
+    the positions of its characters in the task's alphabet.
 
     Raises:
         DataFileInvalid: the message names the first wrong sample, and what was expected.
@@ -41,12 +49,15 @@ def read_samples(task: Task, where: str, x: list[Any], y: list[Any]) -> tuple[Ar
     if not has_text(task, x):
         return checked_examples(task, where, _numbers(where, x, task.x.size), labels)
     texts = read_texts(task, where, x)
+    # `read_texts` has checked each text. This checks that there are any, and that each has a label.
     check_form(where, texts, labels)
     return texts, labels.astype(np.int32)
 
 
 def _classes(task: Task, where: str, y: list[Any]) -> npt.NDArray[np.int64]:
+    """Return the number of each label's class, or raise `DataFileInvalid` for the first label that the task lacks."""
     classes = Classes(task.labels)
+    # A label may be wrapped in a list of one.
     labels = [label[0] if isinstance(label, list) and len(label) == 1 else label for label in y]
     numbers = [classes.number_of(label) for label in labels]
     if None in numbers:
@@ -57,10 +68,13 @@ def _classes(task: Task, where: str, y: list[Any]) -> npt.NDArray[np.int64]:
 
 
 def _numbers(where: str, rows: list[Any], size: int) -> npt.NDArray[np.float64]:
-    """Return the numbers of all samples, which must have `size` each.
+    """Return the inputs `rows` as one array [samples, ...] of finite numbers.
+
+    `size` is the number of values in one input of the task. It serves only to find the wrong sample if the conversion
+    fails. Samples that all have the same wrong size are returned, and `checked_examples` refuses them.
 
     Raises:
-        DataFileInvalid: the message names the first sample with another number of them.
+        DataFileInvalid: the samples differ in shape, or one has something else than a finite number.
     """
     try:
         values = np.asarray(rows, np.float64)

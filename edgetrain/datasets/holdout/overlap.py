@@ -18,8 +18,8 @@ from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, has_few_com
 
 #: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.
 MIN_CAVEAT_SHARE: Final = 0.01
-#: If `len(x) ** 2`, which counts pairs of rows, is this many times the size of the data set, then data with few
-#: combinations would have some equal rows in `x` by chance.
+#: If `len(x) ** 2`, which counts pairs of rows, is at least this many times the size of the data set, then data with
+#: few combinations would have some equal rows in `x` by chance.
 MIN_PAIRS: Final = 20
 #: An arbitrary odd number. It keeps the hash of a label from cancelling that of an input, which has the same factors.
 LABEL_FACTOR: Final = np.uint64(0x9E3779B97F4A7C15)

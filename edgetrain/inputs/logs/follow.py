@@ -1,7 +1,20 @@
 """Follow a log while it is being written, as a device does, and save a window as a log of its own.
 
-`LogStream` gets a few rows at a time, and returns the windows that they complete. Unlike the reader of a whole file, it
-skips an invalid row and goes on. `inputs/following.py` defines the interfaces.
+A device finds this module through `make_follower`, and `inputs/following.py` defines the interfaces `Follower` and
+`Cutter`. `LogStream` gets a few rows at a time, and returns the windows that they complete. Unlike the reader of a
+whole file, it skips an invalid row and continues.
+
+- A *log* is a table of readings over time, and a *channel* is a column of readings.
+- A *window* is one example: `length` consecutive samples at `rate` samples a second. The *hop* is the number of samples
+  from one window to the next. `Windows` has these settings, and a `Cut` has windows with their times.
+- A *forecast* is a task that predicts a later reading, and answers after every sample.
+- A *long table* has several *series*, such as those of different machines, and a column that names each row's series.
+  Each series has its own `LogReader`. The series of an ordinary log is called None.
+- A reader counts *irregularities*, such as gaps in time, under the texts that describe them to the user. A *stray* is a
+  single row with a wrong time, which only the next row reveals.
+
+The resulting `ExampleBatch` has three kinds of messages: `faults` for invalid rows, `gaps` for each irregularity that
+costs windows, and `notes` for the rest.
 """
 
 from collections import Counter
@@ -38,14 +51,15 @@ from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
 
-#: The irregularities that cost windows, besides a missing channel.
+#: The irregularities that cost windows: a gap in time, a clock that jumps back, a stray, an isolated row at either end,
+#: a running total that dips, a row without a time, and one without readings. `_list_losses` adds missing channels.
 LOSSES: Final = (GAPS, RESTARTS, STRAYS, LONE, DIPS, WITHOUT_TIME, EMPTY)
-#: The first bytes of a file, which show whether its rows are in order.
+#: How many bytes at the beginning of a file are read to decide whether its rows are in order.
 HEAD_BYTES: Final = 1 << 14
-#: The rows that may come late, and still be put in order while a log grows.
+#: A log is followed if no row of its beginning is more than this many rows from its place in the order of time.
 MAX_LATE_ROWS: Final = 10
-#: The jumps back of its clock with which a forecast's log still counts as growing.
-#: One with the newest day first has more.
+#: A forecast's log is also followed if its clock jumps back at most this often in its beginning. A log with the newest
+#: day first has more jumps.
 MAX_RESTARTS: Final = 2
 #: The most series of one stream whose latest rows are kept.
 MAX_SERIES: Final = 10_000
@@ -62,6 +76,7 @@ class LogStream:
         self._losses = _list_losses(settings)
         #: For some series, the end of the window that was answered before the next row could confirm its time.
         self._previewed: dict[str | None, float] = {}
+        # The note that explains why a forecast's first rows get no answer. Only the first batch can have it.
         self._first_notes = (_explain_wait(origin.where, settings),) if settings.is_forecast else ()
 
     def continue_with(self, settings: Windows) -> None:
@@ -152,7 +167,9 @@ def _try_rows(reader: LogReader, table: Table, *, has_columns: bool = False) -> 
         yield reader.feed(table)
     except DataFileInvalid as error:
         if not has_columns:
-            yield reader.feed(table.rows(slice(0)))  # this raises if no row is at fault
+            # Feeding no rows checks only the header. If that raises too, no row is at fault, and the error is passed
+            # on.
+            yield reader.feed(table.rows(slice(0)))
         if half := len(table) // 2:
             yield from _try_rows(reader, table.rows(slice(half)), has_columns=True)
             yield from _try_rows(reader, table.rows(slice(half, None)), has_columns=True)
@@ -161,7 +178,7 @@ def _try_rows(reader: LogReader, table: Table, *, has_columns: bool = False) -> 
 
 
 class LogFollower(Follower):
-    """The `Follower` of logs."""
+    """The `Follower` of logs: it opens a `LogStream` for each log, and writes windows that the device keeps."""
 
     settings: Windows
     ending = ".csv"
@@ -180,7 +197,7 @@ class LogFollower(Follower):
         return LogStream(self.settings, origin)
 
     def can_follow(self, path: Path, origin: InputOrigin) -> bool:
-        """Return whether a file is text, and does not have to be sorted first."""
+        """Return whether a file is text with rows nearly in the order of time. Other logs are read whole and sorted."""
         if not sheets.is_text(path):
             return False
         with path.open("rb") as file:
@@ -195,26 +212,30 @@ class LogFollower(Follower):
             table = select_largest_series(table, self.settings.series_columns)
             parser = RowParser(self.settings, Counter(), *_parse_options(origin))
             _, rows = parser.order_whole(parser.sensors.spread_rows(table))
-        except DataFileInvalid:  # its lines are then named one by one
+        except DataFileInvalid:  # following the file reports each invalid line separately
             return True
+        # Sensors that have separate rows give one row each for every sample.
         max_late = MAX_LATE_ROWS * max(1, len(self.settings.sensors))
         # `rows` has the positions in the order of time, so this is how far each row would have to move.
         if (np.abs(rows - np.sort(rows)) <= max_late).all():
             return True
-        # A whole log of a forecast is sorted across the restarts of its clock, too.
-        # The sorted place of each row, in the order of the file. It falls where the clock has jumped back.
+        # `argsort(rows)` is the sorted place of each row, in the order of the file. It falls where the clock has jumped
+        # back. With few such jumps, a forecast's log is still followed, although the reader of a whole log would sort
+        # its rows across them.
         steps = np.diff(np.argsort(rows))
         return self.settings.is_forecast and bool((steps < 0).sum() <= MAX_RESTARTS)
 
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
-        """Return a window as CSV at the task's rate.
+        """Return the window `x` [length, channels] as CSV at the task's rate, for the owner to correct and train on.
 
-        Its times count from 0, so that a spreadsheet does not round them.
+        `label` has the name of the label's column, and the value that every row gets. The times count from 0, so that a
+        spreadsheet does not round them.
         """
         settings = self.settings
         label_column, label_value = label
         columns: dict[str, list[Any]] = {}
         if settings.time_column is not None:
+            # A unit in the column's name takes precedence over the task's. `SECONDS` has the length of each unit.
             unit = find_named_unit(settings.time_column) or settings.time_unit or "s"
             times = (row / settings.rate / SECONDS[unit] for row in range(len(x)))
             columns[settings.time_column] = [float(f"{time:.12g}") for time in times]
@@ -228,7 +249,10 @@ class LogFollower(Follower):
         return format_header(names) + format_rows(zip(*(columns.get(name, gaps) for name in order), strict=True))
 
     def tag_example(self, label_column: str, /) -> str:
-        """Return the tag of a typed CSV file, so that no row of a window is taken for a total."""
+        """Return the text in a file's name that marks it as a *typed* CSV file, which Edgetrain itself has written.
+
+        The reader takes every row of a typed file for data, and none for a title or a total (`typed_csv.py`).
+        """
         return make_tag(format_header(self._list_header(label_column)))
 
     def _list_header(self, label_column: str) -> list[str] | None:

@@ -2,6 +2,10 @@
 
 Times are counted in seconds since `START`. A text has to match `WRITTEN` before it reaches dateutil's parser, which
 would also make a date of a bare number. `values.read_seconds` applies these functions to a column.
+
+The surveys of tables and logs also use them, to find a column's order of day and month, and its time zone. A `Cell` is
+text, or a typed value from a workbook or a Parquet file. A *moment* is a `datetime`. A *zone* is a fixed offset from
+UTC, and a task stores it as a text such as `+09:00`.
 """
 
 import re
@@ -13,8 +17,9 @@ from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.values import number_of
 from edgetrain.inputs.tables.cells import read_cell_text
 
-#: The day of a time without a date, and the beginning of all counts. It is a Saturday.
+#: The moment from which seconds are counted, and the date that a time without one gets. It is a Saturday.
 START: Final = datetime(2000, 1, 1)
+# Durations in seconds. `YEAR` is the mean Gregorian year. `MONTH` below is not a duration, but a pattern for a name.
 HOUR: Final = 3_600
 DAY: Final = 86_400
 YEAR: Final = 365.2425 * DAY
@@ -27,6 +32,7 @@ DAYS: Final = (
 )
 #: A time of day, perhaps with seconds, AM or PM, and a zone.
 CLOCK: Final = r"\d\d?:\d\d(:\d\d([.,]\d+)?)? ?([ap]m)? ?(z|utc|[-+]([01]\d|2[0-3])(:?[0-5]\d)?)?"
+#: All that is read as a moment: a date, a date with a time, or only a time.
 WRITTEN: Final = re.compile(rf"({DAYS})(,?[ t]{CLOCK})?|{CLOCK}", re.IGNORECASE)
 ONLY_CLOCK: Final = re.compile(CLOCK, re.IGNORECASE)
 #: A time that is followed by a sign, a Z, or the C of UTC.
@@ -35,19 +41,25 @@ ZONED: Final = re.compile(r":\d\d.*[-+zZcC]")
 UNORDERED: Final = re.compile(r"(\d\d?)([-/.])(\d\d?)[-/.]\d\d")
 #: The midnight that ends a day, as ISO 8601 and grid operators write it.
 END_OF_DAY: Final = re.compile(r"(?<![^ tT])24(?=:00(:00([.,]0+)?)? ?(z|utc|[-+][\d:]+)?$)", re.IGNORECASE)
-#: The parser takes `10:00PMZ` for a time in the zone PMZ.
+#: The place between AM or PM and a zone. It gets a space, because dateutil takes `10:00PMZ` for a time in the zone PMZ.
 ZONE_AFTER_HALF: Final = re.compile(r"(?<=[AP]M)(?=Z|UTC)")
 MONTHS: Final = 12
+#: A longer text is not a date.
 MAX_CHARACTERS: Final = 60
-#: The zone of times that were written without one, and the form of all others.
+#: The name of the zone of times that were written without one.
 LOCAL: Final = "local"
+#: The form of every other zone. The groups are its sign, hours and minutes.
 ZONE: Final = re.compile(r"([-+])([01]\d|2[0-3]):([0-5]\d)")
-#: pandas' `to_json` writes milliseconds since 1970. Smaller numbers may be seconds, and larger ones microseconds.
+#: The range of numbers that are taken for milliseconds since 1970, as pandas' `to_json` writes them. Smaller numbers
+#: may be seconds, and larger ones microseconds.
 MILLISECONDS: Final = (1e11, 1e14)
 
 
 def parse_moment(cell: Cell, *, day_first: bool) -> datetime | None:
-    """Return a cell's date and time with the zone that it names, or None if it has neither."""
+    """Return a cell's date and time, with its zone if it names one; None if it is neither a date nor a time.
+
+    `day_first` says how to read a date such as 01/02/2024. A date without a time is at midnight.
+    """
     if isinstance(cell, time):
         return datetime.combine(START, cell)
     if isinstance(cell, date):
@@ -58,7 +70,8 @@ def parse_moment(cell: Cell, *, day_first: bool) -> datetime | None:
 def parse_milliseconds(cell: Cell) -> datetime | None:
     """Return the moment of a number that can only be the milliseconds since 1970, or None."""
     number = number_of(read_cell_text(cell))
-    # A small number counts only if it is a midnight, as dates near 1970 are.
+    # Zero, text and numbers above the range are refused. A number below the range counts only if it is a whole number
+    # of days, as a date near 1970 is.
     if not number or abs(number) >= MILLISECONDS[1] or (abs(number) < MILLISECONDS[0] and number % (1000 * DAY)):
         return None
     try:
@@ -73,7 +86,7 @@ def has_only_time(cell: Cell) -> bool:
 
 
 def may_have_zone(cell: Cell) -> bool:
-    """Return False for most cells without a zone, without parsing them."""
+    """Return whether a cell may name a zone. This quick test saves parsing most of the cells that do not."""
     return ZONED.search(cell) is not None if isinstance(cell, str) else isinstance(cell, datetime | time)
 
 
@@ -112,10 +125,10 @@ def choose_zone(offsets: Iterable[float]) -> str | None:
 
 
 def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
-    """Return the orders that dates show, each with an example.
+    """Return the orders of day and month that the dates among the cells show, each with the first date as an example.
 
-    The key is True if the day is first, False if the month is, and None if either may be. Dates with dots are taken to
-    begin with the day.
+    The key is True if the day is first, False if the month is, and None if either may be. A number above 12 must be the
+    day. Other dates with dots are taken to begin with the day.
     """
     orders: dict[bool | None, str] = {}
     for text in map(read_cell_text, cells):
@@ -132,18 +145,21 @@ def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
 
 
 def _parse_text(text: str, *, day_first: bool) -> datetime | None:
+    """Return the moment that a text means, or None if it is not a valid one with this order of day and month."""
     from dateutil import parser
 
     if len(text) > MAX_CHARACTERS or not WRITTEN.fullmatch(text):
         return None
     unordered = UNORDERED.match(text)
-    # Groups 1 and 3 are the date's first two numbers.
-    if unordered and int(unordered[3 if day_first else 1]) > MONTHS:  # the parser would take the other order
+    # Groups 1 and 3 are the date's first two numbers. If the one that should be the month is above 12, dateutil would
+    # silently take the other order.
+    if unordered and int(unordered[3 if day_first else 1]) > MONTHS:
         return None
+    # 24:00 is read as 00:00 of the next day.
     if "24:00" in text and END_OF_DAY.search(text):
         return _add_day(_parse_text(END_OF_DAY.sub("00", text), day_first=day_first))
     try:
-        return datetime.fromisoformat(text)  # fifty times as fast
+        return datetime.fromisoformat(text)  # fifty times as fast as dateutil
     except ValueError:
         pass
     try:

@@ -3,6 +3,11 @@
 In CSV, a quoted cell may have line ends. So one stray quote, as in `"5 inch`, makes the module `csv` join the following
 lines into one cell, without an error. `split_rows` keeps the raw lines of each row, and returns a row that may hide
 others as `JoinedCells`, which `reading.py` notes or refuses. web/src/tables/quotes.ts has the same rules.
+
+`sheets.py` calls `split_rows` for files, and a device's `records.py` for text that is still being written. A *line* is
+a physical line of the text, and a *row* is one record of the table, which quotes may spread over several lines.
+Tab-separated text is treated differently, because many programs write it without escaping quotes: lines that look like
+rows are split apart again.
 """
 
 import csv
@@ -22,7 +27,11 @@ class RowTooLong(csv.Error):
 
 
 class JoinedCells(list[str]):
-    """The cells of a row whose quote may hide other rows. `is_unclosed` means that it certainly does."""
+    """The cells of a row of several lines, whose quote may hide other rows.
+
+    `line_count` is the number of its lines. `is_unclosed` means that the quote is certainly a stray one, so that the
+    reader refuses the row, and does not just note it.
+    """
 
     def __init__(self, cells: Iterable[str], line_count: int, *, is_unclosed: bool) -> None:
         super().__init__(cells)
@@ -36,7 +45,9 @@ def split_cells(lines: Iterable[str], separator: str, *, strict: bool = False) -
 
 
 def split_rows(lines: Iterable[str], separator: str, last_line: int | None = None) -> Iterator[tuple[int, list[str]]]:
-    """Yield the number of each row's last line, and its cells. Only a quote makes it read beyond `last_line`.
+    """Yield for each row the number of its last line (from 1), and its cells.
+
+    With `last_line`, only the rows that begin up to that line are read. A quoted cell may continue beyond it.
 
     Raises:
         csv.Error: a cell or a row is too long.
@@ -88,9 +99,12 @@ def _mark_if_doubtful(lines: Sequence[str], cells: list[str], separator: str, *,
 
     `has_ended`: the text ends within its quote.
     """
+    # Further lines that are all blank hide nothing.
     if not any(line.strip() for line in lines[1:]):
         return cells
     hides_rows = _hides_rows(lines, cells, separator)
+    # Invalid quoting is always marked. Valid quoting is marked only if the lines could also be separate rows, as when
+    # two stray quotes happen to pair up.
     if not _is_valid(lines, separator):
         return JoinedCells(cells, len(lines), is_unclosed=hides_rows or has_ended)
     if hides_rows and _may_be_rows(lines, len(cells), separator):

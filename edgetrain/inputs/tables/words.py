@@ -2,6 +2,10 @@
 
 Hashing needs no vocabulary, which would have to be collected from the clients and published with the model. Published
 models and web/src/tables/words.ts rely on every detail, so the tokens must never change.
+
+A `Text` column has a fixed number of model inputs, its *buckets*. `values.py` calls `hash_words` for each cell, and
+sets the buckets that it returns. `survey.py` and `headers.py` call `are_sentences` to recognise free text. A `Cell` is
+text, or a typed value from a workbook or a Parquet file.
 """
 
 import math
@@ -21,14 +25,17 @@ from edgetrain.inputs.tables.cells import read_cell_text, spell_number
 UNSPACED: Final = re.compile(
     r"[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3000-\u9fff\uac00-\ud7af\uf900-\ufaff\U00020000-\U0003ffff]"
 )
-#: Variation selectors, halves of broken emoji, and the dot that a Turkish capital I leaves in lower case.
+#: What is removed before splitting: variation selectors, halves of broken emoji (surrogates), and the dot that a
+#: Turkish capital I leaves in lower case.
 DROPPED: Final = re.compile(r"[\ufe00-\ufe0f\ud800-\udfff]|(?<=i)\u0307")
 NUMBER: Final = re.compile(r"[-+]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]+)?")
-#: A token, in the letters of `_classify`.
+#: A token, in a text whose characters `_classify` has replaced by their classes: a word with its combining marks, one
+#: letter of a script without spaces with its marks, or one symbol.
 TOKEN: Final = re.compile(r"w[wm]*|um*|s")
-#: The characters of a word's beginning, which its inflected forms share.
+#: The length of a word's *stem*: its first characters, which its inflected forms share.
 STEM: Final = 4
-#: Most cells of free text have this many words. Two letters of a script without spaces count as one.
+#: A column is free text if most of its cells have at least this many words. Two letters of a script without spaces
+#: count as one word.
 MIN_WORDS: Final = 3
 
 
@@ -39,9 +46,10 @@ def are_sentences(texts: Collection[str]) -> bool:
 
 
 def hash_words(cell: Cell, buckets: int) -> set[int]:
-    """Return the buckets of a cell's tokens.
+    """Return the indices of the buckets that a cell's tokens hash to. `buckets` is their total number.
 
-    A number has one spelling, because workbooks, JSON and pandas keep only its value.
+    A cell that is only a number is respelled first, so that `7.0` and `7` give the same tokens. Workbooks, JSON and
+    pandas keep only a number's value, and not how it was written.
     """
     text = read_cell_text(cell)
     if NUMBER.fullmatch(text) and math.isfinite(number := float(text)):
@@ -51,9 +59,9 @@ def hash_words(cell: Cell, buckets: int) -> set[int]:
 
 def split_words(text: str) -> Iterator[str]:
     """Yield each word and its stem, each symbol, and in scripts without spaces each letter and each pair of letters."""
-    # Only upper() and lower() are the same in JavaScript.
-    # The case is folded through upper case. The Greek final sigma then becomes the usual one, and a curly apostrophe a
-    # straight one.
+    # `plain` normalises the Unicode form and the spaces. The case is then folded with upper() and lower(), because only
+    # these are the same in JavaScript. The Greek final sigma becomes the usual one, and a curly apostrophe a straight
+    # one.
     text = DROPPED.sub("", plain(text).upper().lower()).replace("\u03c2", "\u03c3").replace("\u2019", "'")
     text = unicodedata.normalize("NFC", text)
     # The span of the last letter of a script without spaces, which makes a pair with a letter that directly follows it.
