@@ -1,4 +1,8 @@
-"""A client's labelled examples, as the modules of this package pass them around."""
+"""A client's labelled examples, as the modules of this package pass them around.
+
+The package trains a *personal* model for one client on that client's own examples, and compares it with the shared
+model (`step.py`).
+"""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -9,7 +13,11 @@ from edgetrain.inputs.declarations import find_encoding_settings
 
 
 class Examples(NamedTuple):
-    """Inputs and labels, as a program takes them. The windows of logs are in the order of time."""
+    """Inputs and labels, as a training program takes them.
+
+    `x` is [examples, ...], and `y` has an array [examples, ...] for each of the program's label tensors, by its name.
+    If the examples are windows of a sensor's log, they are in the order of time.
+    """
 
     x: Array
     y: Mapping[str, Array]
@@ -20,11 +28,15 @@ class Examples(NamedTuple):
         return len(self.x)
 
     def select(self, rows: Array | slice) -> "Examples":
-        """Return these rows."""
+        """Return the examples that `rows` selects: a slice, an array of positions, or a mask."""
         return Examples(self.x[rows], {name: values[rows] for name, values in self.y.items()})
 
 
 def count_repeats(spec: TaskSpec) -> float:
-    """Return how many consecutive training examples come from the same data: overlapping windows, or noisy copies."""
+    """Return how many consecutive training examples come from the same data: overlapping windows, or noisy copies.
+
+    Such examples are not independent of each other. The result is 1 if there are none, and need not be a whole number.
+    """
     settings = find_encoding_settings(spec)
+    # The first factor counts the windows that overlap, and the second each window with its altered copies.
     return settings.count_repeats() * (1 + settings.count_copies())

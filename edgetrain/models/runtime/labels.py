@@ -3,6 +3,10 @@
 Labels reach a training program as float32, and it cannot refuse a wrong one. So callers check them first, with the
 function that `CHECKS` has for the task's kind. Each takes a name for the message, the labels, and how many classes or
 outputs the task has.
+
+Each raises `DataInvalid` for the first wrong label. The callers are training programs and learners before they train,
+`metrics/evaluation.py` before it measures, and the checks of what a task's own trainer predicts. The checks for class
+numbers and for a detector's boxes are in `signatures.py`.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,7 +21,7 @@ from edgetrain.models.runtime.signatures import check_classes, check_objects
 
 
 def check_flags(name: str, labels: Array, count: int) -> None:
-    """Check that each label is 1 or 0.
+    """Check that each label of a multilabel task is 1 (it applies) or 0. `count` serves only for the message.
 
     Raises:
         DataInvalid: one is something else.
@@ -28,7 +32,7 @@ def check_flags(name: str, labels: Array, count: int) -> None:
 
 
 def check_numbers(name: str, labels: Array, count: int) -> None:
-    """Check that learned numbers are finite.
+    """Check that the targets of a regression are finite. `count` serves only for the message.
 
     Raises:
         DataInvalid: one is not.

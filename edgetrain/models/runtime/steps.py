@@ -1,8 +1,14 @@
 """A client's batches, and the changes to a step before it is applied.
 
-A program returns s = lr * grad F_k(w): the gradient of the client's loss on the batch, times the learning rate.
-That is plain SGD's step.
-Other optimisers need the gradient itself, so the program then gets lr = 1 (`edgetrain.models.runtime.optimizers`).
+`training_program.py` divides a client's examples with `batches`, builds a `Rule` from the run's `ClientSettings`, and
+passes both to an engine. Planning and the checks of an owner's policy use the functions that only count steps. A *step*
+is the training on one batch, and also the array that it subtracts from a weight. A *pass* is one epoch. *DP-SGD* is
+training with `example_privacy`: each example joins a batch at random with the `sampling_rate`, and the sum of the
+clipped gradients gets noise (`private_steps.py`).
+
+A training program returns s = lr * grad F_k(w): the gradient of client k's loss on the batch at the weights w, times
+the learning rate. That is plain SGD's step. Other optimisers need the gradient itself, so the program then gets lr = 1
+(`edgetrain.models.runtime.optimizers`).
 
 FedProx (Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: "Federated Optimization in Heterogeneous Networks",
 MLSys 2020, equation 2) lets a client minimise h_k(w) = F_k(w) + mu/2 |w - g|^2 with g the global model of the round.
@@ -36,6 +42,7 @@ from edgetrain.federated.bounds import compute_norm
 from edgetrain.models.runtime.optimizers import Optimizer
 from edgetrain.models.runtime.private_steps import poisson_batches
 
+#: The positions of a batch's examples.
 Rows = npt.NDArray[np.int64]
 #: Examples, and their labels by name.
 Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
@@ -45,7 +52,7 @@ Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
 class Correction:
     """What a strategy adds to each gradient: `constant + proximal_mu (w - anchor)`.
 
-    By default the anchor is the weights from which the training starts.
+    Both have their arrays by the weight's name. By default the anchor is the weights from which the training starts.
     """
 
     constant: Mapping[str, Float32] | None = None
@@ -54,7 +61,7 @@ class Correction:
 
 @dataclass(frozen=True)
 class Batch:
-    """The examples of a step. `part` returns some of them, so that a large batch is never in memory at once.
+    """The `size` examples of one step. `part` returns a slice of them, so a large batch is never in memory at once.
 
     An engine asks for each example once, in their order.
     """
@@ -82,6 +89,7 @@ class Batch:
             return conversion(self.part(slice(first, first + at_once)))
 
         def part(which: slice) -> Part:
+            # The first example of the block in which the slice lies. Only the latest block is cached.
             first = which.start - which.start % at_once
             x, y = convert_block(first)
             within = slice(which.start - first, which.stop - first)
@@ -92,9 +100,17 @@ class Batch:
 
 @dataclass(frozen=True)
 class Rule:
-    """How a step's gradients change the weights.
+    """How a step's gradients change the weights. A weight is identified by its position in the program's list.
 
-    `learned` has the positions of the trainable weights. The others are statistics, such as moving means.
+    Attributes:
+        learned: the positions of the trainable weights. The others are statistics, such as moving means, for which the
+            program returns the change itself instead of a gradient.
+        optimizer: turns gradients into steps; None for plain SGD.
+        weight_decay: each step shrinks the trainable weights by this fraction, times the learning rate.
+        proximal_mu: FedProx's mu, the strength of the pull towards the `anchor`.
+        clip_norm: the largest norm of the gradient of all trainable weights together, or None for no clipping.
+        anchor: an array for each position, towards which that weight is pulled.
+        constants: by position, what a strategy adds to the gradient (`Correction`).
     """
 
     learned: Sequence[int] = ()
@@ -111,22 +127,28 @@ class Rule:
         return not (self.optimizer or self.weight_decay or self.proximal_mu or self.clip_norm or self.constants)
 
     def arrays(self) -> dict[tuple[int, str], Float32]:
-        """Return the arrays that a step needs besides the weights, by their weight's position and their name."""
+        """Return the arrays that the engine in C needs in addition to the weights, by (weight's position, name)."""
         arrays = {(i, "constant"): constant for i, constant in self.constants.items()}
         if self.proximal_mu:
             arrays |= {(i, "anchor"): self.anchor[i] for i in self.learned}
+        # An optimiser's first and second moments have one array for each trainable weight. Plain SGD has neither.
         for name in ("first", "second"):
             if moments := getattr(self.optimizer, name, ()):
                 arrays |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
         return arrays
 
     def scale(self, learning_rate: float) -> float:
-        """Return the factor of the gradients for `apply`: an optimiser applies the learning rate itself."""
+        """Return the factor of the gradients for `apply`: the learning rate, or 1 if an optimiser applies that."""
         return learning_rate if self.optimizer is None else 1.0
 
     def apply(self, weight: Callable[[int], Float32], sums: Sequence[Float32], learning_rate: float) -> None:
-        """Change the weights in NumPy. `sums` are a batch's gradients times `scale`, and are overwritten."""
+        """Take one step, by changing the weights in place with NumPy. The engine for LiteRT calls this.
+
+        `weight(i)` returns a writable view of the weight at position i. `sums` has for each position the batch's
+        gradient times `scale`, or the change of a statistic. These arrays are overwritten.
+        """
         scale = self.scale(learning_rate)
+        # These are the same arrays as in `sums`, so clipping and the optimiser change those.
         learned = [sums[i] for i in self.learned]
         if self.proximal_mu:
             for i in self.learned:
@@ -148,14 +170,15 @@ class Rule:
 class EvenBatches(ClientSettings):
     """Settings with which each pass is shuffled, and divided evenly into batches of at least `least` examples.
 
-    They exist only within a client, and are never sent.
+    A site or a device uses them (`clients/shared/drawing.py`), so that no step rests on fewer examples than its owner's
+    policy allows. They exist only within the client, and are never sent.
     """
 
     least: int
 
     @classmethod
     def of(cls, settings: ClientSettings, least: int) -> "EvenBatches":
-        """Return these settings with such batches."""
+        """Return a copy of the run's `settings` with even batches of at least `least` examples."""
         changed = {"batch_size": max(settings.batch_size, least), "shuffle": True, "least": least}
         return cls.model_construct(**(dict(settings) | changed))
 
@@ -170,19 +193,21 @@ class DeclaredSize(ClientSettings):
 
 
 def count_for_dp_sgd(settings: ClientSettings, examples: int) -> int:
-    """Return the number by which, times the sampling rate, DP-SGD divides a sum of gradients.
+    """Return the number of examples with which DP-SGD calculates: the declared one, or else the true `examples`.
 
-    `examples` is their true number.
+    DP-SGD divides a sum of gradients by this number times the sampling rate, which is the expected size of a batch.
     """
     return settings.examples if isinstance(settings, DeclaredSize) else examples
 
 
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
-    """Yield the row numbers of each batch.
+    """Yield the row numbers of each batch of a round, for a client with this number of `examples`.
 
-    Rows are shuffled in each pass unless `settings.shuffle` is off; a pass may end with a smaller batch,
-    except with `EvenBatches`. There are `settings.epochs` passes; or as many as `settings.steps` batches need;
-    or with `full_batch` one batch of all rows. With `example_privacy` they are drawn in secret, and `rng` is not used.
+    There are `settings.epochs` passes, or as many as `settings.steps` batches need. Rows are shuffled in each pass
+    unless `settings.shuffle` is off. A pass may end with a smaller batch, except with `EvenBatches`.
+
+    With `full_batch`, there is one batch of all rows. With `example_privacy`, each batch is drawn from secret random
+    numbers, and `rng` is not used.
     """
     if settings.example_privacy is not None:
         return poisson_batches(examples, settings.example_privacy.sampling_rate, steps_of(examples, settings))
@@ -199,9 +224,9 @@ def steps_of(examples: int, settings: ClientSettings) -> int:
 
 
 def examples_trained(examples: int, settings: ClientSettings) -> int:
-    """Return on how many examples a client with `examples` trains in a round; each pass counts.
+    """Return how many examples a client with `examples` processes in a round, counting each as often as it is used.
 
-    Random batches count as their mean.
+    The random batches of DP-SGD count with their expected size.
     """
     if settings.example_privacy is not None:
         return max(1, round(steps_of(examples, settings) * settings.example_privacy.sampling_rate * examples))
@@ -214,33 +239,38 @@ def examples_trained(examples: int, settings: ClientSettings) -> int:
 
 
 def _batches_of_pass(examples: int, settings: ClientSettings) -> int:
+    """Return the number of batches in one pass over the examples."""
     # The division is rounded up. `EvenBatches` takes fewer batches if one would have less than `least` examples.
     usual = -(-examples // settings.batch_size)
     return max(1, min(usual, examples // settings.least)) if isinstance(settings, EvenBatches) else usual
 
 
 def _before_batch(number: int, examples: int, settings: ClientSettings) -> int:
-    """Return how many examples the first `number` batches of a pass have."""
+    """Return how many examples the first `number` batches of a pass have. For a whole pass, it may be too high."""
     if isinstance(settings, EvenBatches):
         return number * examples // _batches_of_pass(examples, settings)
     return number * settings.batch_size
 
 
 def _one_pass(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
+    """Yield the row numbers of each batch of one pass."""
     order = rng.permutation(examples) if settings.shuffle else np.arange(examples)
     ends = (_before_batch(number, examples, settings) for number in range(_batches_of_pass(examples, settings) + 1))
     return (order[begin:end] for begin, end in pairwise(ends))
 
 
 def add_proximal(step: Float32, w: Float32, origin: Float32, pull: float) -> None:
-    """Add pull (w - origin) to `step`, with pull = lr mu."""
+    """Add pull (w - origin) to `step`, in place. `pull` is mu times `Rule.scale`, which is lr mu for plain SGD."""
     away = w - origin
     away *= np.float32(pull)
     step += away
 
 
 def clip(steps: Sequence[Float32], longest: float) -> None:
-    """Scale all steps by the same factor if their common norm is above `longest` = lr C. NaN stays NaN."""
+    """Scale all steps in place by one factor, so that their joint norm is at most `longest`. NaN stays NaN.
+
+    `longest` is C times `Rule.scale`, which is lr C for plain SGD.
+    """
     norm = compute_norm(steps)
     if norm > longest:
         for step in steps:

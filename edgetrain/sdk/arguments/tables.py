@@ -1,4 +1,15 @@
-"""Find the DataFrames that are read like the files of tables, and complete their options."""
+"""Decide whether a call's DataFrames are read like the files of tables, and complete their options.
+
+`opening.py` calls this module for functions such as `edgetrain.simulate`. A DataFrame can mean two things. *Raw rows*
+have texts, dates and gaps, and are encoded as the rows of a CSV file are. Otherwise its numbers are the model's inputs
+as they are, like those of an array (`arrays.py`).
+
+`Given` has the call's arguments, and its `options` are those that say how data are read and divided. Its `task` is one
+of three things: an existing task, a *new* name for which a task is generated from the data (`is_new_task`), or a Keras
+model or a function that builds one (`is_model`). A model's `input_kind` says that it takes something else than plain
+arrays, such as logs. `name_parts` returns the data by client, or under the name `data` if they are one table. A *pair*
+is `(x, y)`, perhaps with weights. A *forecast* is a task that predicts a later value of a series.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -42,18 +53,20 @@ def convert_series(given: Given) -> Given:
 
 
 def list_frames(given: Given) -> Mapping[str, Any] | None:
-    """Return the call's DataFrames by name if they are raw rows, and None if their numbers are inputs as they are.
+    """Return the call's DataFrames by name if they are raw rows, and otherwise None.
 
-    Raw rows are encoded like those of a file. That is so for a new task, for a task that reads tables, and if an option
-    of tables is given. For trees, `(x, y)` are raw rows, too.
+    They are raw rows for a new task, for a task that reads tables, and if the call has an option that only the reader
+    of tables knows. For boosted trees, each pair `(x, y)` is joined into one DataFrame of raw rows.
     """
     parts = name_parts(given.data)
+    # `label_columns` is set if the user names several label columns, which only the reader of arrays supports.
     if not parts or given.label_columns:
         return None
     if all(map(is_pair, parts.values())) and (label := name_pair_labels(given, [*parts.values()])):
         return {name: join_columns(name, part, label) for name, part in parts.items()}
     if not all(map(is_frame, parts.values())):
         return None
+    # `ARRAY_OPTIONS` are the options that work without the reader of tables.
     if is_new_task(given.task) or not ARRAY_OPTIONS.issuperset(given.options.given()):
         return parts
     if is_model(given.task) and given.input_kind is None:
@@ -62,7 +75,7 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
 
 
 def reads_tables(task: Task) -> bool:
-    """Return whether a task encodes raw rows or logs itself."""
+    """Return whether a task encodes raw rows itself: it has `columns`, or its kind of input reads CSV, as logs do."""
     return bool(columns_of(task)) or find_declared_kind(task) in list_readers("csv")
 
 
@@ -73,6 +86,7 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
     if is_new_task(given.task):
         if given.model != Trees.name:
             return None
+        # `Task.label_column` is the default name.
         return given.options.label_column or Task.label_column
     task = resolve_task(given, None)
     columns = columns_of(task) if isinstance(task.learner, Trees) else None
@@ -87,10 +101,11 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
 def resolve_frame_options(given: Given) -> DataOptions:
     """Return the options for DataFrames of raw rows, with their defaults.
 
-    Raises `UsageError` for one that does not fit.
+    Raises `UsageError` for an option that does not apply to such data, or that conflicts with another argument.
     """
     options = given.options
     check_frame_options(options)
+    # For a task that is not a Keras model, `kind=` is another way to give the option `learn`: classes or numbers.
     if given.kind in LEARNED and not is_model(given.task):
         refuse(given, ("learn",), "kind=, which says the same: expected one of them")
         options = replace(options, learn=LEARNED[given.kind])
@@ -99,24 +114,25 @@ def resolve_frame_options(given: Given) -> DataOptions:
         options = replace(options, test_share=0)
     if options.clients is not None:
         return options
-    # A single table without owners is divided among the default number of made-up clients.
+    # A single table in which no column names the clients is divided among the default number of artificial ones.
     if is_one_table(given.data) and options.client_column is None and not _is_one_series(given):
         return replace(options, clients=CLIENTS)
+    # `alpha` controls that division, so it has no meaning otherwise. `refuse` raises only if it is set.
     refuse(given, ("alpha",), "data that are divided among clients already")
     return options
 
 
 def _is_one_series(given: Given) -> bool:
-    """Return whether a single table is a forecast's, which is not divided among made-up clients."""
+    """Return whether the call is for a forecast, whose single table is not divided among artificial clients."""
     if is_new_task(given.task) or (is_model(given.task) and given.input_kind is None):
         return wants_forecast(given.options.ahead, None)
     return wants_forecast(given.options.ahead, resolve_task(given, None))
 
 
 def complete_model(given: Given, frames: Mapping[str, Any] | None) -> Task:
-    """Return the task of a `Task` or a Keras model.
+    """Return the task for a call whose `task` is a `Task` object or a Keras model.
 
-    A model of plain rows gets its width and its classes from DataFrames.
+    If the model takes plain rows, the `frames` of raw rows give it the width of its input and the names of its classes.
     """
     if frames is None or not is_model(given.task) or given.input_kind is not None or given.options.no_header:
         return resolve_task(given, None)

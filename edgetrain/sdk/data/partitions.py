@@ -1,4 +1,9 @@
-"""`edgetrain.partition`: divide a data set among clients."""
+"""`edgetrain.partition`: divide a data set among clients.
+
+This module checks the arguments, and handles the forms that `x` and `y` may have. The three methods themselves are in
+`edgetrain.tasks.partition`, and return each client's row numbers. A *head* is one output of a model with several, and
+has its own labels. `word_for_python` rewrites the commands in error messages as Python calls.
+"""
 
 from collections.abc import Mapping
 from functools import partial
@@ -12,7 +17,9 @@ from edgetrain.inputs.arrays.head_labels import list_head_labels
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.partition import ALPHA, dirichlet, groups_of, iid, shards
 
+#: The default of `shards_per_client`.
 SHARDS: Final = 2
+#: The end of the error messages.
 EXAMPLE: Final = 'as in edgetrain.partition(x, y, clients=100, method="dirichlet", alpha=0.3)'
 
 
@@ -65,6 +72,7 @@ def partition(
             for client, (_, labels) in next(iter(by_name.values())).items()
         }
     count = count_examples(x)
+    # A list with as many entries as there are examples is taken for their labels, and not for a list of heads.
     if (heads := list_head_labels(y, count)) and (isinstance(y, Mapping) or len(y) != count):
         for name, labels in heads.items():
             if (label_count := count_examples(labels)) != count:
@@ -80,6 +88,7 @@ def partition(
             client_labels = {name: parts[client][0] for name, parts in by_head.items()}
             divided[client] = examples, client_labels if isinstance(y, Mapping) else type(y)(client_labels.values())
         return divided
+    # pandas' objects, which have `iloc`, keep their type. Everything else becomes an array.
     x, y = (
         values if hasattr(values, "iloc") else convert_to_array(name, values) for name, values in (("x", x), ("y", y))
     )
@@ -87,6 +96,7 @@ def partition(
         raise UsageError(f"x has the shape {x.shape}, and y {y.shape}: expected a label for each example, {EXAMPLE}")
     _check(method, clients, alpha, shards_per_client, seed)
     labels = convert_to_array("y", y)
+    # A group stands for a class: it is the example's class, its set of labels, or the decile of its number.
     groups = groups_of(labels.astype(str) if labels.dtype == object else _whole(labels))
     try:
         if method == "iid":
@@ -101,6 +111,7 @@ def partition(
 
 
 def _check(method: str, clients: object, alpha: object, shards_per_client: object, seed: object) -> None:
+    """Raise `UsageError` for an unknown method, another method's option, or a value of the wrong type or sign."""
     if method not in ("dirichlet", "iid", "shards"):
         raise UsageError(f"method is {method!r}: expected dirichlet, iid or shards, {EXAMPLE}")
     for name, value, owner in (("alpha", alpha, "dirichlet"), ("shards_per_client", shards_per_client, "shards")):
@@ -114,11 +125,12 @@ def _check(method: str, clients: object, alpha: object, shards_per_client: objec
 
 
 def _whole(labels: Any) -> Any:
-    """Return classes that came as floats, such as one-hot rows, as integers. Many different numbers are not classes."""
+    """Return float labels as integers if they look like classes, as one-hot rows do, and other labels unchanged."""
     is_whole = labels.dtype.kind == "f" and (labels == labels.round()).all()
-    # They count as classes if their number is at most the square root of the number of examples.
+    # Whole numbers count as classes if there are at most as many different ones as the square root of the examples.
     return labels.astype(int) if is_whole and len(set(labels.ravel().tolist())) ** 2 <= len(labels) else labels
 
 
 def _rows(values: Any, rows: Any) -> Any:
+    """Return the rows at these positions of an array, a DataFrame or a Series."""
     return values.iloc[rows] if hasattr(values, "iloc") else values[rows]

@@ -1,6 +1,10 @@
 """A client for object detection through the deployed HTTP API, with a user's token.
 
-Its `Send` and `Reply` are also how the doctor and the local web site call the API.
+`edgetrain detect` and a demo use `DetectionApi`, with `http_send()` as its transport. `edgetrain doctor` and the local
+web server (`sdk/cloud/local_site.py`) make their own requests with that transport.
+
+The API passes the image to a serverless SageMaker *endpoint*. After a pause, that endpoint may need longer to start
+than one request may take, so the client retries for a limited time (`ColdStart`).
 """
 
 import json
@@ -24,7 +28,9 @@ from edgetrain.server.state.central.promotions import STARTING
 CONNECT_SECONDS: Final = 5
 #: Slightly more than the time-out of API Gateway.
 READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
+#: How much of an unexpected response an error message quotes.
 SHOWN_CHARACTERS: Final = 200
+#: These validate the detections and the notes in a response.
 ROWS: Final = TypeAdapter(list[tuple[int, float, float, float, float, float]])
 NOTES: Final = TypeAdapter(tuple[str, ...])
 
@@ -67,7 +73,10 @@ class DetectionApi:
         min_score: float | None = None,
         max_detections: int | None = None,
     ) -> DetectionsDocument:
-        """Detect objects in an image. `body` is the file, `image` the decoded image.
+        """Detect objects in an image with the task's live version.
+
+        `body` is the image's file, which is sent. `image` gives only its media type and its size. `min_score` and
+        `max_detections` are sent only if they are set.
 
         Raises:
             ApiRefused: the request, or its token, was refused.
@@ -89,6 +98,7 @@ class DetectionApi:
         return DetectionsDocument(
             task=task,
             model_version=version,
+            # The id under which the API has stored the image, if it stores images.
             picture_id=reply.headers.get("x-picture-id"),
             width=image.width,
             height=image.height,
@@ -117,6 +127,7 @@ class DetectionApi:
             raise self._make_wrong_api_error(reply) from error
 
     def _call(self, method: str, path: str, body: bytes | None = None, media_type: str | None = None) -> Reply:
+        """Send a request, and return its successful response. Retry only while the endpoint is starting or busy."""
         headers = {"Authorization": f"Bearer {self.token}", "Accept": "application/json"}
         if media_type is not None:
             headers["Content-Type"] = media_type
@@ -125,7 +136,8 @@ class DetectionApi:
             reply = self.send(method, self.url.rstrip("/") + path, headers, body)
             if reply.status == 200:
                 return reply
-            # A time-out of the gateway counts as a start of the endpoint, too. `pause` waits, or returns False if the
+            # `STARTING` has the error codes of an endpoint that is starting or busy, and a time-out of the gateway
+            # (504) counts as one, too. `pause` waits for Retry-After or else `SOON` seconds, or returns False if the
             # time for retries is over.
             is_starting = reply.status == 504 or read_problem(reply.body)[0] in STARTING
             after = reply.headers.get("retry-after", "")
@@ -133,6 +145,7 @@ class DetectionApi:
                 raise self._problem(reply)
 
     def _problem(self, reply: Reply) -> ApiRefused | ApiUnavailable:
+        """Return the error for a failed request: `ApiUnavailable` if a later retry may work, otherwise `ApiRefused`."""
         _, reason = read_problem(reply.body)
         if reply.status == 401:
             return ApiRefused(
@@ -151,6 +164,7 @@ class DetectionApi:
         return ApiRefused(f"the API refused the request ({reply.status}): {reason}")
 
     def _make_wrong_api_error(self, reply: Reply) -> ApiRefused:
+        """Return the error for a successful response that has another form than Edgetrain's API gives it."""
         shown = reply.body[:SHOWN_CHARACTERS].decode("utf-8", errors="replace")
         return ApiRefused(f"{self.url} is not an Edgetrain API: it returned {shown!r}")
 
@@ -161,6 +175,7 @@ def read_problem(body: bytes) -> tuple[str, str]:
         document: Any = json.loads(body)
     except ValueError:
         document = None
+    # Edgetrain's errors are `{"error": {"code": ..., "message": ...}}`, and API Gateway's are `{"message": ...}`.
     if isinstance(document, dict):
         error = document.get("error")
         if isinstance(error, dict):
@@ -191,6 +206,7 @@ def http_send() -> Send:
     import urllib3
 
     timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)
+    # `pool_to(url)` returns the connection pool for a URL, which uses a proxy if one applies.
     pool_to = pools(timeout=timeout, retries=False)
 
     def send(method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Reply:

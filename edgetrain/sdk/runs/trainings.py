@@ -2,6 +2,10 @@
 
 A central training is an execution of a state machine that runs a SageMaker job. Its steps write records into
 RunsBucket, from which `read_training` makes one document.
+
+A training has up to three records: `TrainingRecord` with its input, `ScoredModel` with the test metrics of the new
+model and of the live version, and its *outcome*, which says how it ended and which version it published. The training's
+id is also the name of its execution. `methods.py` starts trainings, and `Training` in `public.py` follows them.
 """
 
 import json
@@ -32,14 +36,19 @@ if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
 
 LOG_GROUP: Final = "/aws/sagemaker/TrainingJobs"
-# So much of a task's name is used in a generated id.
+#: A generated id begins with at most this many characters of the task's name.
 TASK_CHARACTERS: Final = 20
+#: The beginning of the line that the job logs after each epoch (`training_jobs/fitting.py`).
 EPOCH: Final = re.compile(r"^epoch=(\d+) ")
 
 
 @dataclass(frozen=True)
 class Trainings:
-    """Resources for central training in a deployment."""
+    """A deployment's resources for central training.
+
+    `runs` is RunsBucket, `data` is DataBucket, `executions` are those of the state machine, and `logs` reads the jobs'
+    logs.
+    """
 
     runs: ObjectStore
     executions: Executions
@@ -59,9 +68,10 @@ def connect_trainings(connection: Connection) -> Trainings:
     """Connect to the central training of a deployment.
 
     Raises:
-        CloudNotRunning: the endpoint does not respond.
+        CloudNotRunning: the cloud does not respond.
         NotDeployed: central training is not deployed.
     """
+    # The CloudFormation outputs of the deployment's stacks, by name. The text for `require` is a part of its message.
     flat = read_outputs(connection)
     require(flat, ("RunsBucket", "DataBucket", "CentralTrainingArn"), "central training is", connection)
     s3 = connection.client("s3")
@@ -80,7 +90,7 @@ def start_training(
 
     Raises:
         InvalidRunInput: a field is invalid; the message names it.
-        RunInputDiffers: a training with this id exists.
+        RunInputDiffers: a training with this id has ended, or is running with another input.
     """
     wanted = {name: value for name, value in training_input.items() if value is not None}
     checked = parse_as(TrainingInput, wanted)
@@ -95,7 +105,7 @@ def start_training(
 def follow(
     trainings: Trainings, started: TrainingExecution, pause: float, sleep: Callable[[float], None] = time.sleep
 ) -> Iterator[str]:
-    """Yield the lines of the training job's log until the execution has ended."""
+    """Yield the lines of the training job's log until the execution has ended. It polls every `pause` seconds."""
     token: dict[str, Any] = {}
     stream = None
     while True:
@@ -123,7 +133,7 @@ def list_trainings(trainings: Trainings) -> Iterator[TrainingSummary]:
 
 
 def read_training(trainings: Trainings, training_id: str, execution: Execution | None = None) -> TrainingDocument:
-    """Read the document of a central training.
+    """Read the document of a central training. A caller that has its `execution` already saves a request with it.
 
     Raises:
         TrainingNotFound: the training does not exist.
@@ -134,6 +144,7 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         raise TrainingNotFound(
             f"there is no central training {training_id!r}: `edgetrain trainings list` lists all trainings"
         )
+    # The status is that of the outcome. A training without one, such as a stopped one, has that of its execution.
     status, outcome = settled_training(
         trainings.runs, lambda arn: execution or trainings.executions.describe(arn), record
     )
@@ -165,10 +176,11 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
 
 
 def ended(trainings: Trainings, started: TrainingExecution) -> TrainingDocument:
-    """Return the document of a finished training.
+    """Return the document of a training whose execution has ended, or raise the error with which it failed.
 
     Raises:
-        DataNotFound: no training took place, because there was too little accepted feedback.
+        DataNotFound: no training took place, because too few corrected images had been accepted since the last one
+            (`edgetrain retrain --min`).
         EdgetrainError: the training failed; the class is that of the execution's error.
     """
     execution = trainings.executions.describe(started.execution_arn)
@@ -196,7 +208,10 @@ def _find_log_stream(trainings: Trainings, started: TrainingExecution) -> str | 
 def _new_lines(
     logs: "CloudWatchLogsClient", stream: str, token: dict[str, Any]
 ) -> Generator[str, None, dict[str, Any]]:
-    """Yield new lines of a log stream. Returns the token for the next call."""
+    """Yield the new lines of a log stream, and return the `token` for the next call.
+
+    A token is the keyword argument with which CloudWatch Logs continues after the last line. It is empty at first.
+    """
     while True:
         page = logs.get_log_events(logGroupName=LOG_GROUP, logStreamName=stream, startFromHead=True, **token)
         yield from (event["message"].rstrip("\n") for event in page["events"])

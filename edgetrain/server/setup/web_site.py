@@ -2,6 +2,14 @@
 
 Publishing must not break a page that is open or loading. So `index.html` is uploaded last, when all files that it names
 are there. The files of the previous build are only tagged at first, and a later publishing deletes them after a week.
+
+`edgetrain web publish` calls this through `sdk/cloud/web_site.py`, and a deployment through its custom resource
+(`deployment/handlers/setup_resources.py`). Here *site* means the web app's bucket with its CloudFront distribution, and
+not a federated client. A *bundle* is a built web app, with each file's content by its key, and the *page* is its
+`index.html`.
+
+S3 has two things called tags. An *entity tag* (ETag) identifies an object's content, and shows whether it has changed.
+The *object tag* `SUPERSEDED` marks a file that the current bundle no longer has.
 """
 
 import hashlib
@@ -25,15 +33,16 @@ if TYPE_CHECKING:
 
 INDEX: Final = "index.html"
 CONFIG: Final = "config.json"
-#: Scopes of tokens for people.
+#: The OAuth scopes that the web app requests when a person signs in.
 SCOPES: Final = ("openid", "edgetrain/detect", "edgetrain/contribute")
 #: Path of the API on the web app's origin.
 API_URL: Final = "/api"
 
 #: File names with a hash of the content: `assets/index-DIoKO1gN.js`.
 HASHED: Final = re.compile(r"assets/[^/]+-[A-Za-z0-9_-]{8,}\.[a-z0-9.]+")
+#: The Cache-Control of such files: their content never changes under the same name.
 FOR_EVER: Final = "public, max-age=31536000, immutable"
-#: Browsers revalidate these files each time; CloudFront caches them for a second.
+#: The Cache-Control of all other files. Browsers revalidate them each time, and CloudFront caches them for a second.
 ASK: Final = "no-cache"
 CONTENT_TYPES: Final = {
     ".css": "text/css; charset=utf-8",
@@ -55,6 +64,7 @@ SUPERSEDED: Final = "superseded"
 CUSTOM: Final = {"published-from": "own-folder"}
 CUSTOM_PAGE_STAYS: Final = "Your own page stays; `edgetrain web publish` replaces it."
 
+#: Shows a message to the user.
 Say = Callable[[str], None]
 
 
@@ -70,7 +80,11 @@ class Site:
 
 
 def make_config(sign_in_url: str, client_id: str, own_endpoints: Iterable[str]) -> dict[str, Any]:
-    """Return the content of `config.json`. `own_endpoints` are the tasks that have an endpoint of their own."""
+    """Return the content of `config.json`, from which the page learns where to sign in and which tasks to offer.
+
+    `sign_in_url` is Cognito's domain, and `client_id` the web app's client there. `own_endpoints` are the names of the
+    tasks that have a separate endpoint.
+    """
     # The first task is the web app's default: prefer the one with the pretrained model.
     tasks = sorted(own_endpoints, key=lambda task: (task != PRETRAINED_TASK, task)) or [PRETRAINED_TASK]
     sign_in = {"url": sign_in_url, "clientId": client_id, "scopes": list(SCOPES)}
@@ -128,7 +142,7 @@ def _order_files(bundle: Mapping[str, bytes], config: Mapping[str, Any], *, is_c
 
 
 class SitePublisher:
-    """Publishes to a site."""
+    """Uploads a bundle to one site's bucket, and removes old files. `clock` returns the seconds since 1970."""
 
     def __init__(
         self, site: Site, s3: "S3Client", cloudfront: "CloudFrontClient", *, clock: Callable[[], float] = time.time
@@ -150,6 +164,7 @@ class SitePublisher:
         files = _order_files(bundle, self._site.config, is_custom=is_custom)
         stored = dict(self._list_objects())
         uploaded = [file.key for file in files if self._upload(file, stored, say)]
+        # Objects that the bundle lacks are marked now. `gone` has those that were marked at least a week ago.
         gone = self._retire(sorted(stored.keys() - {file.key for file in files}))
         invalidation = self._invalidate() if uploaded or gone else None
         self._delete(gone)
@@ -163,9 +178,10 @@ class SitePublisher:
         )
 
     def publish_unless_custom(self, load: Callable[[], Mapping[str, bytes]], say: Say) -> bool:
-        """Publish the application's web app, which `load` returns, and return True.
+        """Publish Edgetrain's own web app, unless the user has published another page. Return whether it was published.
 
-        A page of the user's stays, and gets only the configuration. The result is then False.
+        A user's page stays, and only its `config.json` is updated. `load` returns the bundle, and is called only if
+        that is needed.
         """
         stored = dict(self._list_objects())
         if INDEX not in stored or self._s3.head_object(Bucket=self._site.bucket, Key=INDEX).get("Metadata") != CUSTOM:
@@ -214,6 +230,7 @@ class SitePublisher:
         described = {"ContentType": stored.get("ContentType"), "CacheControl": stored.get("CacheControl")}
         if described != file.headers or stored.get("Metadata", {}) != file.metadata:
             return False
+        # A marked file that is in use again has to be uploaded again, which removes its mark.
         return self._read_superseded_time(file.key) is None
 
     def _retire(self, keys: list[str]) -> list[str]:
@@ -232,6 +249,7 @@ class SitePublisher:
         return gone
 
     def _read_superseded_time(self, key: str) -> float | None:
+        """Return when an object was marked as superseded, in seconds since 1970, or None if it has no mark."""
         tags = self._s3.get_object_tagging(Bucket=self._site.bucket, Key=key)["TagSet"]
         return next((float(tag["Value"]) for tag in tags if tag["Key"] == SUPERSEDED), None)
 

@@ -4,6 +4,13 @@ While the file's code runs, a `Recording` collects the *facts* that it depends o
 installed packages. `remember` stores a value in the user's cache together with these facts, under a *topic* that the
 caller chooses. `recall` observes the facts again, and returns the value only if all are unchanged. A stale program is
 worse than a slow start, so in every case of doubt nothing is stored or returned.
+
+The callers wrap the execution of the file's code in `recorded`. `stand_ins.py` remembers the task's attributes,
+`compiler/building.py` the result of a build, and `without_keras.py` the checksum of the task's examples.
+
+A *record* is one file in the cache: a line with a checksum, and then JSON with the facts, the names of the modules that
+the code has imported, and the value. Each fact is stored with the checksum that `observe` gave it. An *obstacle* is
+something that the code did and that cannot be observed again, such as using the network.
 """
 
 import hashlib
@@ -32,7 +39,11 @@ _RECORDINGS: Final[dict[Path, Recording]] = {}
 
 @contextmanager
 def recorded(file: Path | None) -> Iterator[None]:
-    """Record what the block depends on, which runs code of this task's file. With None, record nothing."""
+    """Record the facts on which the block depends. The block runs code of the task in `file`.
+
+    Several blocks for the same file add to one recording, and another file drops it. Nothing is recorded if `file` is
+    None, or if Keras was imported before the file's first block.
+    """
     if file not in _RECORDINGS:
         _RECORDINGS.clear()
         if file is not None and not has_keras():
@@ -54,7 +65,7 @@ def remember(file: Path, topic: str, value: Any) -> None:
         record = {"facts": [*recording.facts.items()], "modules": sorted(recording.modules), "value": text}
         body = json.dumps(record).encode()
         place = _record_path(file, topic)
-        with suppress(OSError):  # `keep_program` reports a cache that is not writable
+        with suppress(OSError):  # the build reports a cache that is not writable when it stores the program
             place.parent.mkdir(parents=True, exist_ok=True)
             replace_file(place, b"\n".join((_checksum(body), body)), is_cache=True)
 
@@ -62,7 +73,8 @@ def remember(file: Path, topic: str, value: Any) -> None:
 def recall(file: Path, topic: str) -> Any:
     """Return the value stored for a file and a topic, or None if there is none or one of its facts has changed.
 
-    It is also None if Keras or one of the recorded modules is imported already, because other code may have changed it.
+    The result is also None if Keras or one of the recorded modules is already imported, because other code may have
+    changed the state of that module.
     """
     if has_keras():
         return None
@@ -81,8 +93,10 @@ def recall(file: Path, topic: str) -> Any:
         for name in record["modules"]
     ):
         return None
+    # Python caches the listings of folders, and might otherwise miss a module that was created since.
     importlib.invalidate_caches()
-    # The first fact is the software, so those of another version are not looked at.
+    # The first fact is the installed software, including Edgetrain. `all` stops if that has changed, so it never
+    # observes the facts that another version has written.
     return (
         value_of(record["value"])
         if all(observe(fact) == checksum_then for fact, checksum_then in record["facts"])
@@ -91,14 +105,14 @@ def recall(file: Path, topic: str) -> Any:
 
 
 def forget(file: Path) -> None:
-    """Remove all that is stored about a file."""
+    """Remove all records of a task's file."""
     shutil.rmtree(_record_path(file.absolute(), "").parent, ignore_errors=True)
 
 
 def stop_recording() -> None:
-    """Drop what this process has recorded, because Edgetrain has replaced the file.
+    """Drop this process's recording, because Edgetrain itself has replaced the task's file.
 
-    That is no obstacle for the next process.
+    The next process records the new file as usual.
     """
     _RECORDINGS.clear()
 
@@ -114,6 +128,7 @@ def _checksum(body: bytes) -> bytes:
 
 
 def _record_path(file: Path, topic: str) -> Path:
+    """Return the path of a record: a folder for the task's file, and a file for the topic, both named by hashes."""
     folder, name = (
         hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()[:32] for text in (str(file), topic)
     )

@@ -3,6 +3,14 @@
 The metrics have Keras's names, and are computed in NumPy from logits. Each is a function of `Answers`, which derives
 the probabilities, predictions and counts that they share. The functions that take `counts` also serve tallies, so that
 the counts of many sites give the same metric as their pooled examples.
+
+`task_metrics.py` looks metrics up in `CLASS_METRICS`. A *tally* is a vector of one client's counts that can be added to
+those of others (`tally_parts.py`).
+
+A task either gives each example exactly one class (*exclusive*, with a softmax), or any number of labels (multilabel,
+with a sigmoid for each). In both cases *label* means a column of the logits. For a task with a class for each pixel or
+step, each of those is an example here. Precision, recall, F1 and AUC are macro averages, which means that each label
+counts equally. Their `micro_` forms pool all labels first. *Chances* are probabilities or their logarithms.
 """
 
 import math
@@ -32,9 +40,10 @@ class Answers:
         given: each example's class number. If several labels may apply: [examples, labels], with 1 for each label that
             applies and 0 for the others.
         raw: the logits, [examples, labels].
-        only_defined: whether a metric that would divide by 0 is NaN.
+        only_defined: whether a mean leaves out the labels for which it would divide by 0, and is NaN if none remains.
+            Otherwise such a label counts as 0, if it occurs in the truth or in the predictions.
         thresholds: the decision threshold of each class; without them the most likely class is predicted.
-        choices: predictions that were made already, and do not follow from these logits.
+        choices: predictions [examples, labels] that were made already, and do not follow from these logits.
     """
 
     given: npt.NDArray[Any]
@@ -50,7 +59,7 @@ class Answers:
 
     @cached_property
     def truth(self) -> Flags:
-        """Return which labels each example has."""
+        """Return which labels each example has, [examples, labels]. Class numbers become one-hot rows."""
         return np.asarray(self.given[:, None] == np.arange(self.raw.shape[1]) if self.is_exclusive else self.given > 0)
 
     @cached_property
@@ -60,7 +69,7 @@ class Answers:
 
     @cached_property
     def log_chances(self) -> Float64:
-        """Return the logarithms of the probabilities."""
+        """Return the natural logarithms of the probabilities, [examples, labels]."""
         if self.is_exclusive:
             return self.logits - np.logaddexp.reduce(self.logits, axis=1, keepdims=True)
         # Independent labels have a sigmoid each, in place of the softmax above.
@@ -68,12 +77,12 @@ class Answers:
 
     @cached_property
     def decided(self) -> npt.NDArray[np.intp]:
-        """Return the number of each example's predicted class."""
+        """Return the number of each example's predicted class: that with the largest probability / threshold."""
         return decide_classes(self.raw, self.thresholds, are_logits=True)
 
     @cached_property
     def chosen(self) -> Flags:
-        """Return the predictions: the `decided` class, or each label with a probability above one half."""
+        """Return the predictions [examples, labels]: the `decided` class, or each label with a positive logit."""
         if self.choices is not None:
             return self.choices
         if self.is_exclusive:
@@ -82,17 +91,20 @@ class Answers:
 
     @property
     def counted(self) -> slice:
-        """Return the labels that count for precision, recall, F1 and AUC: of two classes only the second."""
+        """Return the columns that count for precision, recall, F1 and AUC.
+
+        These are all labels, except that of exactly two classes only the second, positive one counts.
+        """
         return slice(1 if self.is_exclusive and self.raw.shape[1] == 2 else 0, None)
 
     @property
     def foreground(self) -> slice:
-        """Return the labels that count for Dice and IoU: of classes all but the first, which is the background."""
+        """Return the columns that count for Dice and IoU: all labels, or all classes but the first, the background."""
         return slice(int(self.is_exclusive), None)
 
     @property
     def counts(self) -> Counts:
-        """Return for each label its correct predictions, its examples and its predictions, [3, labels]."""
+        """Return an array [3, labels] with each label's true positives, actual positives and predicted positives."""
         return np.stack([(self.truth & self.chosen).sum(0), self.truth.sum(0), self.chosen.sum(0)]).astype(np.int64)
 
     @property
@@ -107,12 +119,12 @@ class Answers:
         return Answers(truth, logits.reshape(-1, 1), self.only_defined, choices=choices)
 
     def mean(self, values: Sequence[float] | Float64, otherwise: float) -> float:
-        """Return the mean of the labels' values. Without any, the metric is undefined."""
+        """Return the mean of the labels' values. Without any, return NaN if `only_defined`, and else `otherwise`."""
         return mean_of(values, otherwise, only_defined=self.only_defined)
 
 
 def mean_of(values: Sequence[float] | Float64, otherwise: float, *, only_defined: bool) -> float:
-    """Return the mean of values; without any, NaN or `otherwise`."""
+    """Return the mean of the values. Without any, return NaN if `only_defined`, and else `otherwise`."""
     return float(np.mean(values)) if len(values) else math.nan if only_defined else otherwise
 
 
@@ -126,6 +138,7 @@ def accuracy(answers: Answers) -> float:
 def top_k_categorical_accuracy(answers: Answers) -> float:
     """Return the fraction of examples whose class is among the five most likely."""
     true_logit = np.where(answers.truth, answers.raw, -np.inf).max(1, keepdims=True)
+    # `TOP` is 5. Only strictly higher logits are counted, so a tie is decided in favour of the true class.
     return float(np.mean((answers.raw > true_logit).sum(1) < TOP))
 
 
@@ -181,6 +194,7 @@ def auc(answers: Answers) -> float:
 
 def pr_auc(answers: Answers) -> float:
     """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
+    # The pooled answers have exactly one column.
     ((has, chances),) = _columns(answers.pooled)
     # Group the examples by score, the highest first. Each group's positives are weighted by the precision down to it.
     _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
@@ -205,6 +219,7 @@ def binary_crossentropy(answers: Answers) -> float:
     """Return the mean over all labels of -log(the probability of the truth: that the label applies, or does not)."""
     if not answers.is_exclusive:
         return float(np.mean(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits))))
+    # With two classes, both labels give the same term, which is that of the true class.
     if answers.raw.shape[1] == 2:
         return categorical_crossentropy(answers)
     chances = np.clip(np.exp(answers.log_chances), EPSILON, 1 - EPSILON)
@@ -262,7 +277,8 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
     "squared_hinge": squared_hinge,
     "categorical_hinge": categorical_hinge,
 }
-#: The metrics that depend only on which classes or labels are predicted, and not on their scores.
+#: The metrics that depend only on which classes or labels are predicted, and not on their scores. They can also be
+#: computed for a task's own trainer that returns no probabilities (`trainers/answers.py`).
 OF_CHOICES: Final = frozenset(
     {"accuracy", "binary_accuracy", "categorical_accuracy", "sparse_categorical_accuracy", "mean_io_u", "dice", "iou"}
     | {"balanced_accuracy"}
@@ -272,6 +288,7 @@ OF_CHOICES: Final = frozenset(
 
 
 def _mean_share(answers: Answers, *, of_truth: float) -> float:
+    """Return `share_of` for the labels that count for precision, recall and F1."""
     return share_of(answers.counts[:, answers.counted], of_truth=of_truth, only_defined=answers.only_defined)
 
 
@@ -283,6 +300,7 @@ def mean_recall(counts: Counts) -> float:
 
 def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:
     """Return the mean intersection over union for `Answers.counts`."""
+    # A label that occurs neither in the truth nor in the predictions has an empty union, and is left out.
     right, true, chosen = counts[:, counts.any(0)]
     return mean_of(right / (true + chosen - right), 0.0, only_defined=only_defined)
 
@@ -292,7 +310,7 @@ def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:
 
     Each label's correct predictions are divided by its examples (`of_truth` is 1: recall), by its predictions (0:
     precision), or by the mean of both (0.5: F1). The result is the mean over the labels that occur in the truth or in
-    the predictions.
+    the predictions. A label whose divisor is 0 counts as 0, or with `only_defined` is left out.
     """
     right, true, chosen = counts
     divisors = of_truth * true + (1 - of_truth) * chosen

@@ -6,6 +6,11 @@ else: any other entry would come from that site alone, and so reveal its value.
 
 In place of its number of rows, such a tally has the variance of its noise, as a large negative number. Variances add
 up, so a sum itself shows how much noise it has.
+
+`clients/shared/turn.py` calls `noisy_tally_of` at the site. `server/rounds/reported_metrics.py` calls the other two
+functions for the sites' tallies and their sum. `EXAMPLES` and `ROWS` are positions in a tally. In an ordinary one,
+*rows* are what was measured: the examples, or their steps if each step has a label. `find_noisy_metric` returns the
+task's name for its accuracy, or None if the task has no accuracy that can be measured in this way.
 """
 
 import math
@@ -24,14 +29,14 @@ from edgetrain.models.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROW
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: A variance is stored in steps of 1 / FRACTION. Each step counts as -UNIT rows, which outweighs the rows of all
-#: exact tallies.
+#: A variance is rounded up to a multiple of 1 / FRACTION, and each such step is stored as -UNIT rows. One UNIT is more
+#: than the rows of all exact tallies together, so these cannot hide or change the variance.
 FRACTION: Final = 16
 UNIT: Final = MAX_EXAMPLES
 
 
 class NoisyAccuracy(NamedTuple):
-    """A metric with the standard deviation of its noise."""
+    """The accuracy under the task's name for it, and the standard deviation that the noise gives it."""
 
     metrics: dict[str, float]
     deviation: float
@@ -44,15 +49,17 @@ def noisy_tally_of(
     labels: npt.NDArray[Any],
     noise: float,
 ) -> Tally:
-    """Return a classifier's tally with noise of this standard deviation.
+    """Return the tally of a classifier with these `weights` on the examples `x`, whose class numbers are `labels`.
 
-    An answer that is not finite is wrong, and not an error.
+    `noise` is the standard deviation of the noise on each of the two counts, and may be 0. An output that is not finite
+    counts as a wrong answer, and raises no error.
     """
     spec = program.spec
     right = 0
     if len(x):
         answers = program.infer(weights, x).reshape(len(x), -1)
         with np.errstate(invalid="ignore"):
+            # `complete_logits` turns the single logit of a binary classifier into one for each class.
             chosen = decide_classes(complete_logits(answers), spec.thresholds, are_logits=True)
         right = int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
     counts = np.array([right, len(x) - right])
@@ -62,13 +69,15 @@ def noisy_tally_of(
     tally = np.zeros(tally_size(spec), np.int64)
     tally[EXAMPLES] = counts.sum()
     tally[ROWS] = -math.ceil(noise**2 * FRACTION) * UNIT
+    # The accuracy's place in the tally gets the right answers. The wrong ones are the rest of `EXAMPLES`.
     return with_sum(spec, tally, find_noisy_metric(spec) or "", int(counts[0]))
 
 
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:
-    """Return whether a tally has noise, or a sum has a tally with noise.
+    """Return whether a tally is from `noisy_tally_of`, or a sum of tallies includes one with noise.
 
-    Without its noisy sites, such a sum has no rows.
+    It is also True for a sum of such tallies that all have a noise of 0, as when the sites with noise have not
+    answered.
     """
     # Noise makes the rows negative. A tally of this kind with a noise of 0 has examples but no rows, which no ordinary
     # tally has.
@@ -77,11 +86,15 @@ def has_noise(spec: TaskSpec, tally: Tally) -> bool:
 
 
 def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:
-    """Return the accuracy of a sum that has noise; None if it has no examples or no number."""
+    """Return the accuracy from a sum of tallies for which `has_noise` is True.
+
+    The result is None if the noisy number of examples is below 1, or if the accuracy is not a finite number.
+    """
     name = find_noisy_metric(spec) or ""
     examples = int(total[EXAMPLES])
     if examples < 1 or not math.isfinite(share := mean_in(spec, total, name, examples)):
         return None
+    # The noise may have moved the quotient outside the range from 0 to 1.
     share = min(max(share, 0.0), 1.0)
     # Rounding down drops the rows that exact tallies have added, which are fewer than one `UNIT`.
     variance = -(int(total[ROWS]) // UNIT) / FRACTION

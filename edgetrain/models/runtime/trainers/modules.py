@@ -3,6 +3,9 @@
 A site's job is a new process in each round, and a simulation or a device has to give the same result as it does.
 So everywhere, only the trainer's arguments carry anything from one call to the next. Installed packages are imported
 only once.
+
+A *trainer* is a task's own training code, with functions such as `train`. `Code` has its Python files in memory, and
+imports them from there (`code.py`). `program.py` wraps each call of such a function in `anew`.
 """
 
 import gc
@@ -20,23 +23,27 @@ from edgetrain.common.module_finders import is_of_a_task
 from edgetrain.models.runtime.trainers.calls import seeded
 from edgetrain.models.runtime.trainers.code import Code
 
-#: The garbage of the whole process is collected once in so many calls. With PyTorch that takes a quarter of a second.
+#: The garbage of the whole process is collected only once in this many calls, because with PyTorch that takes a quarter
+#: of a second.
 CALLS_PER_COLLECTION: Final = 64
+#: Numbers the calls of this process.
 _CALLS: Final = count(1)
 
 
 @contextmanager
 def anew(code: Code) -> Iterator[ModuleType]:
-    """Execute the code with seeded generators, and yield its main module. Raises whatever the code raises.
+    """Execute the code with seeded random generators, and yield its main module. Raises whatever the code raises.
 
-    Afterwards its modules are emptied, which frees a model that they hold.
-    So none of its functions or objects may outlive the block.
+    After the block, the code's modules are emptied, which frees any model that they hold. So none of their functions or
+    objects may be used after the block.
     """
     # The name of each module -> the path of its file.
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     # Modules of these names that are loaded already are put aside, and restored after the block.
     earlier = _take_modules(code, paths)
     main = None
+    # `before_originals` prefers the modules in memory to the files that they were read from. `importable_by_children`
+    # lets processes that the code starts import them, too.
     with _garbage_collected(), code.before_originals(), code.importable_by_children(), _starting_processes():
         try:
             with seeded(0):
@@ -50,10 +57,11 @@ def anew(code: Code) -> Iterator[ModuleType]:
 
 
 def _take_modules(code: Code, paths: dict[str, str]) -> dict[str, ModuleType]:
-    """Remove the code's modules from `sys.modules`, and return them.
+    """Remove the code's modules from `sys.modules`, with all other modules of their packages, and return them by name.
 
-    Python also finds them itself if their folder is on `sys.path`, as that of a script is.
-    Then they have the same source.
+    `paths` has the file of each module by its name. A loaded module of such a name counts as the code's if a task's
+    finder has imported it, or if its file has the same source. The latter happens when Python has found it on
+    `sys.path`, as in the folder of the user's script. An installed package that merely has the same name stays loaded.
     """
     loaded = [name for name in paths if name in sys.modules and name != "__main__"]
     top_level_names = {
@@ -68,7 +76,7 @@ def _take_modules(code: Code, paths: dict[str, str]) -> dict[str, ModuleType]:
 def _has_source(module: ModuleType, source: bytes) -> bool:
     """Return whether a module's file has this source.
 
-    An empty one says nothing: many packages have an empty `__init__.py`.
+    An empty source proves nothing, and gives False: many packages have an empty `__init__.py`.
     """
     file = Path(getattr(module, "__file__", None) or "")
     return bool(source) and file.is_file() and file.read_bytes() == source
@@ -76,9 +84,10 @@ def _has_source(module: ModuleType, source: bytes) -> bool:
 
 @contextmanager
 def _starting_processes() -> Iterator[None]:
-    """Start the block's processes by a fork, which is quickest, unless it chooses another way.
+    """Make `multiprocessing` fork within the block, which is quickest, unless the trainer chooses another method.
 
-    Then they do not run this program's main module again: a user's script may have no `__main__` guard.
+    If the trainer spawns processes, they are kept from running this program's main module again, because a user's
+    script may have no `__main__` guard.
     """
     before = multiprocessing.get_start_method(allow_none=True)
     main = sys.modules["__main__"]
@@ -95,9 +104,10 @@ def _starting_processes() -> Iterator[None]:
 
 @contextmanager
 def _garbage_collected() -> Iterator[None]:
-    """Free the cycles among the block's objects at its end, without visiting the others.
+    """Free the reference cycles among the block's objects at its end, without visiting older objects.
 
-    Python itself collects by the number of objects, so it would let many models pile up, which have few but large ones.
+    Python starts a collection after a number of new objects. A model has few but large ones, so many models would pile
+    up.
     """
     # Collect the young generations first, and now and then all. `freeze` hides what remains from the collection at the
     # end.

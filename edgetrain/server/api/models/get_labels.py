@@ -1,4 +1,9 @@
-"""`GET /labels/{task}`: return the names of a task's classes."""
+"""`GET /labels/{task}`: return the names of a task's classes.
+
+`lambdas/api/get_labels/handler.py` binds all arguments but the request. A detector answers with the numbers of classes,
+so its callers look their names up here. The `Catalogue` reads the published versions and each task's live version from
+ModelsBucket. A task may have its own endpoint, which may come with a model that it serves before any promotion.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -17,13 +22,15 @@ def get_labels(
 ) -> Response:
     """Return the labels of the live version, or of the one that the parameter `version` names.
 
-    While an endpoint waits for its first version, the answer has no labels and no version.
+    A task with neither a live version nor an endpoint gives the labels of its newest version. While an endpoint waits
+    for its first version, the answer has no labels and no version.
 
     Args:
         catalogue: The published versions.
         first_versions: For each task with an endpoint, the version that it serves before any promotion, or None.
         request: The request.
-        first_labels: The labels of the models that come with the endpoints, which answer before they are registered.
+        first_labels: The labels of the models that come with the endpoints. Such a model answers even while its task
+            has no published version, from which its labels could be read.
 
     Raises:
         RequestRefused: there is no such task, or the version does not exist or has no labels.
@@ -38,7 +45,9 @@ def get_labels(
         reply = first
     else:
         reply = Labels.of(task, version, catalogue.description(task, version))
-        # A trainer's version has no detector.json, but its attached `model.onnx` may be a detector with a threshold.
+        # `min_score` is a detector's threshold, and normally comes from its detector.json. A version from a task's own
+        # trainer lacks that file, but its attached `model.onnx` may be a detector with a threshold.
         if reply.min_score is None:
             reply = reply.model_copy(update={"min_score": catalogue.attached_min_score(task, version)})
+    # The live version may change at any time, so caches have to ask again before they reuse the answer.
     return Response(200, reply, {"Cache-Control": REVALIDATE})

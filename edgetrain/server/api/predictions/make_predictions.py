@@ -2,6 +2,10 @@
 
 This function only checks the body's size and content type, and turns the query into options for the endpoint. The
 endpoint's container (`training_jobs/serve/`) reads the input and runs the model.
+
+`lambdas/api/make_predictions/handler.py` calls `make_predictions`. `Endpoints` invokes the SageMaker endpoint that
+serves a task. A *kind of input* is a table, an image, a sensor's log and so on, and each declares its content types
+(`inputs/registry.py`).
 """
 
 import re
@@ -20,15 +24,18 @@ from edgetrain.server.api.predictions.messages import PredictionQuery
 JSON: Final = "application/json"
 CSV: Final = "text/csv"
 BINARY: Final = "application/octet-stream"
-#: Content type -> the one that the endpoint gets. An image's format is detected from its content.
+#: The caller's content type -> the one that the endpoint gets. An image's real format is detected from its content.
+#: `BINARY` counts as CSV unless the body is an image, and lets a caller send CSV that is not UTF-8.
 TYPES: Final = {
     JSON: JSON,
     **dict.fromkeys((CSV, BINARY, "application/csv", "application/vnd.ms-excel"), CSV),  # the last is Windows's name
     **dict.fromkeys((JPEG, "image/jpg", "image/pjpeg", "application/x-image"), JPEG),
     PNG: PNG,
 }
+#: The form of a charset's name. Nothing else may be passed on in the header.
 CHARSET: Final = re.compile(r"[a-z0-9_.:-]{1,40}", re.ASCII)
-#: API Gateway decodes JSON and `text/*` as UTF-8, and puts this character in place of each other byte.
+#: API Gateway decodes JSON and `text/*` as UTF-8, and replaces invalid bytes with this character. A body that has it is
+#: refused, because its original bytes are lost.
 REPLACED: Final = "\ufffd".encode()
 
 
@@ -50,6 +57,8 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
     content_type = _media_type(request)
     if not body:
         raise RequestRefused("the body is empty: expected JSON, a CSV file, an image or a sound", code="input_invalid")
+    # The options that say how a table is written, such as its decimal mark. `count=no` travels with them, and leaves a
+    # test request out of the monitoring for drift.
     reading_options = query.model_dump(include={*QUERY_READING, "separator", "count"}, exclude_none=True)
     if query.rate is not None:
         reading_options["rate"] = repr(query.rate)
@@ -85,6 +94,7 @@ def _media_type(request: Request) -> str:
         line = request.body.count(b"\n", 0, offset) + 1
         remedy = f", or the file with Content-Type: {BINARY}" if sent_type == CSV else ""
         raise RequestRefused(f"line {line} of the body is not UTF-8: send UTF-8{remedy}", code="input_invalid")
+    # `media_type` recognises JPEG and PNG by their first bytes.
     if sent_type == BINARY and (image := media_type(request.body)):
         return image
     if (charset := charset_of(request)) is not None and not CHARSET.fullmatch(charset):

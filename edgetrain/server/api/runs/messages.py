@@ -2,6 +2,17 @@
 
 These models are the source of the OpenAPI description, so their docstrings and field descriptions are written for the
 API's users. The names of clients appear only for administrators, who may also read them in the run's report.
+
+The route functions in this package build them, and `routes.py` says which route returns which. `ResumeRequest` is the
+only request here. The descriptions use these terms:
+
+- A *run without rounds* trains nothing, and only measures a version. A *comparison* is such a run, with which another
+  run compares its new version with the live one.
+- In a *private* run, the real numbers of participants must stay hidden, so fields have expected numbers or are empty.
+- *Masked* means with secure aggregation. The masks come from the mask *keeper*, or from the other sites as *peers*.
+- A *trainer* is a task's own training code. A *verdict* says in words how good a version is.
+
+A field that is declared with `optional` or `exclude_if` is left out of the JSON while it has its default.
 """
 
 from typing import Annotated, Any, Literal
@@ -16,6 +27,7 @@ from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.verdicts import Verdict
 
+#: A number for each kind of client: `lambda`, `device`, `browser` or `site`.
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]
 
@@ -136,6 +148,7 @@ class Spread(Contract):
     """A metric over clients, each measured on its own test set."""
 
     clients: int = Field(ge=1)
+    # The 10th, 50th and 90th percentile of the clients' values.
     p10: float
     p50: float
     p90: float

@@ -1,4 +1,8 @@
-"""The route with which administrators read central trainings."""
+"""Declare the route with which administrators read central trainings.
+
+The CDK stack deploys the route and its Lambda function from this declaration, and the OpenAPI description is generated
+from it (`routes/base.py`). `list_trainings.py` answers the requests.
+"""
 
 from typing import Final
 
@@ -11,18 +15,23 @@ from edgetrain.server.api.runs.routes import WATCHERS
 from edgetrain.server.api.trainings.messages import TrainingList
 
 ROUTES: Final[dict[str, ApiRoute]] = {
+    # The positional arguments are the method and path, the group and the title in the OpenAPI description, the
+    # successful replies, and the codes of the errors. `STORED` is the error for unavailable storage.
     "ListTrainings": ApiRoute(
         "GET /trainings",
         "runs",
         "Central trainings with their results, newest first (administrators)",
         {200: Reply("One page", TrainingList)},
         ("not_an_admin", *STORED),
+        # Every person's token has one of these scopes, so the function itself checks for an administrator.
         scopes=WATCHERS,
         query=queries.TrainingsQuery,
-        # It cannot read a training's report, which has images of the test set.
+        # The function may read only the trainings' records in RunsBucket, whose name it gets in the variable `RUNS`. It
+        # cannot read a training's report, which has images of the test set.
         function=Function(
             access=Access(runs=Objects(reads=TRAINING_RECORDS, lists=(TRAINING_FILES,))),
             variables=(RUNS,),
+            # A training that has stored no outcome has the status of its execution.
             executions=("DescribeExecution",),
             machine="CentralTraining",
             rate=limits.OPERATOR_RATE,

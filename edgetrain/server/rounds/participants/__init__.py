@@ -1,7 +1,11 @@
-"""The kinds of clients in a round, as one object each: functions, devices with browsers, and sites.
+"""The kinds of clients in a round, as one object each: `Functions`, `Devices` (including browsers) and `Sites`.
 
-Each kind is invited, collected and closed in its own way. The steps call the methods of `Participants` (`base.py`), and
-so need not branch on the kind.
+`Functions` are the clients whose data were imported into the operator's bucket, and which Lambda functions train. A run
+may also have devices or sites, but not both.
+
+Each kind has its own way to invite its clients to a round, to collect their updates, and to stop accepting more. The
+steps of a round, such as InviteDevices and SealRound, call the methods of `Participants` (`base.py`), and so need not
+branch on the kind.
 
 No module here imports NumPy, so that the functions that need no arithmetic start faster.
 """
@@ -14,7 +18,7 @@ from edgetrain.server.rounds.participants.devices import Devices
 from edgetrain.server.rounds.participants.functions import Functions
 from edgetrain.server.rounds.participants.sites import Sites
 
-#: The kind in a receipt -> the participants that send it.
+#: The kind of client that a receipt names -> the class that handles such clients.
 PARTICIPANTS_BY_KIND: Final[dict[ClientKind, type[Participants]]] = {
     "lambda": Functions,
     "device": Devices,
@@ -24,9 +28,9 @@ PARTICIPANTS_BY_KIND: Final[dict[ClientKind, type[Participants]]] = {
 
 
 def list_participants(run: RunRecord) -> tuple[Participants, ...]:
-    """Return a run's kinds of clients, in the order of their updates.
+    """Return an object for each kind of client in a run, in the order in which their updates are listed.
 
-    Functions are always the first, though there may be none.
+    `Functions` always comes first, even if the run has no imported client.
     """
     if run.input.sites:
         return Functions(run), Sites(run)

@@ -2,6 +2,16 @@
 
 Unlike devices, sites are named in the run's input, and each gets a job and is woken in every round. So a site that
 sends no update is refused by name. Sites also measure the run's models on their own test sets.
+
+`base.py` says which step calls each method, and `site_rounds.py` has the helpers. The terms in this file:
+
+- The *work* is to `train` in a round, or to `evaluate` the final model after the last round (`request.is_last`). A run
+  with `is_evaluation` has no rounds, and only evaluates an existing version.
+- `SiteTerms` describe the work for all sites. A site's *job* has them with its ticket, and its *outcome* records how
+  the job has ended. To *wake* a site is to notify it of its job.
+- The *verdict* on a site's update is a receipt if it counts, and otherwise a refusal.
+- *Peers* are sites that mask their updates against each other, so that the masks cancel only in the sum of all.
+- A site's *own metrics* are finished figures from only its data, whereas its tally is added to those of the others.
 """
 
 from dataclasses import replace
@@ -35,7 +45,7 @@ from edgetrain.storage.base import read_record
 
 
 class Sites(Participants):
-    """The sites that a run names. Each has a receipt or a refusal in the end."""
+    """The sites that a run names. When a round is sealed, each has either a receipt or a refusal."""
 
     def invite(
         self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
@@ -49,10 +59,16 @@ class Sites(Participants):
         final_key = keys.reported_round if request.is_last else keys.sealed_round
         if stores.runs.find(final_key(run.run_id, number)) is not None:
             return InvitationResult(count, is_done=True)
-        opened = build_open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
+        # `opened` has the round's files and deadline. Each site's job gets a copy, and devices never see it. The 0 is
+        # the number of available devices.
+        opened = build_open_round(stores, run, request, 0, now)
+        # A site continues from the strategy's state of its last counted update: up to the previous round for training,
+        # and up to this round for the final evaluation.
         latest_updates = last_updates(stores.runs, run, number if request.is_last else number - 1)
         initial_weights = None
         terms = build_site_terms(run, number, request.work)
+        # After a training run, a site may also train `alone`: a baseline from the initial weights, which shows what
+        # federating was worth, or a personal model.
         if request.is_last and not run.input.is_evaluation:
             initial_weights = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
             terms = terms.model_copy(update={"alone": plan_local_work(stores, run, number)})
@@ -66,6 +82,7 @@ class Sites(Participants):
         Raises:
             ColumnsDiffer: the sites read their tables in different orders.
         """
+        # The empty mapping means that no receipt has been checked before.
         sent = collect_tickets(stores, cohort, {})
         terms = build_site_terms(self.run, cohort.round, "train")
         outcomes = outcomes_of(site_store(stores), terms)
@@ -89,9 +106,10 @@ class Sites(Participants):
         )
 
     def compute_total_weight(self, weight: int) -> int | None:
-        """Return the number of sites with uniform weighting.
+        """Return the total weight of all sites of the run, or None if it is unknown.
 
-        With weighting by examples, return the round's `weight` if the quorum is all sites, and None otherwise.
+        With uniform weighting, that is their number. With weighting by examples, only the `weight` of this round's
+        updates is known, which is the total if the quorum requires every site.
         """
         run_input = self.run.input
         if run_input.strategy.weighting == "uniform":
@@ -100,7 +118,7 @@ class Sites(Participants):
 
     @property
     def silence_seconds(self) -> int:
-        """Return the whole wait, because sites cannot send a heartbeat while they train."""
+        """Return how long a round waits without a sign of a site: the whole wait, because sites send no heartbeat."""
         return self.run.input.device_wait_seconds
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
@@ -120,6 +138,7 @@ class Sites(Participants):
             if outcome.result is not None and outcome.result.own is not None
         }
         tallies = tallies_in(outcomes)
+        # By site: why it has no tally.
         left_out = {}
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             # A `failure` is a pair of an error's name and its message, of which only the message is used.
@@ -127,6 +146,7 @@ class Sites(Participants):
             left_out = {
                 outcome.site: (outcome.failure or silent)[1] for outcome in outcomes if outcome.site not in tallies
             }
+        # A site whose Edgetrain cannot apply the model's decision thresholds was not asked for metrics.
         left_out |= {
             outcome.site: TOO_OLD for outcome in outcomes if outcome.lacks_thresholds and outcome.site not in tallies
         }
