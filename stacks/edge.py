@@ -2,6 +2,11 @@
 
 The routes are declared in `edgetrain.server.api.routes`. This stack creates their functions, and puts them behind the
 authorisers for people and for devices. It owns no data that cannot be recreated.
+
+`stacks/application.py` creates the stack. The *context* is the CDK's set of settings, which are given as `-c
+NAME=VALUE`. Here *site* means the web app's bucket with its CloudFront distribution, and not a federated client. The
+*web client* is the web app's client in the Cognito user pool. An *authoriser* checks a request's token before API
+Gateway calls the route's function.
 """
 
 import json
@@ -46,17 +51,21 @@ from stacks.settings import read_integer_setting, read_matching_setting
 KeepImages = Literal["day", "never"]
 KEEP_IMAGES: Final[tuple[KeepImages, ...]] = get_args(KeepImages)
 
-#: An origin in the form of browsers: without a path and a final slash. Without TLS it must be the user's own machine.
+#: An origin as browsers send it, without a path or a final slash. Plain http is allowed only for the user's own
+#: machine.
 ORIGIN: Final = re.compile(r"https://[a-z0-9.-]+(?::\d{1,5})?|http://(?:localhost|127\.0\.0\.1)(?::\d{1,5})?")
 
 
 @dataclass(frozen=True, kw_only=True)
 class EdgeSettings:
-    """Settings of the API in the context.
+    """The API's settings, each of which has the same name in the context (docs/reference/settings.md).
 
-    `-c cors_origins=https://a.example,https://b.example` (default: none, because the web app does not need any),
-    `-c keep_images=day|never`, `-c api_rollouts=yes|no` (whether a function may sign roll-outs),
-    `-c idle_poll_seconds=N` (default: by the fleet's size).
+    Attributes:
+        cors_origins: Other web pages that may call the API, given as `https://a.example,https://b.example`. The web app
+            itself needs none, because it calls the API through its own origin.
+        keep_images: How long the API keeps the images that are sent for detection: `day` or `never`.
+        api_rollouts: Whether the API's functions may sign roll-outs, given as `yes` or `no`.
+        idle_poll_seconds: The pause between two polls of an idle device. With None, it depends on the fleet's size.
     """
 
     cors_origins: tuple[str, ...] = ()
@@ -89,9 +98,12 @@ class EdgeSettings:
 class EdgeStack(Stack):
     """The routes' functions, the HTTP API, the state machine `Promotion`, the web client and the web site.
 
-    They share a stack, because the distribution needs the API's URL,
-    the web client the distribution's and the authoriser the web client's id. Outputs: `ApiId`, `ApiUrl`,
-    `AuthorizerId`, `WebClientId`, `WebUrl`, `WebBucket`, `DistributionId`, `StartRound`, and the results of `Setup`.
+    They share a stack because they depend on each other: the distribution needs the API's URL, the web client needs the
+    distribution's URL, and the API's authoriser needs the web client's id. The stack also has the functions WatchFleet
+    and RunSchedules. `stacks/observability.py` monitors its `api` and its `functions`.
+
+    Outputs: `ApiId`, `ApiUrl`, `AuthorizerId`, `PromotionArn`, `StartRound`, `WebClientId`, `WebUrl`, `WebBucket`,
+    `DistributionId` if there is a distribution, and the results of `Setup`.
     """
 
     def __init__(
@@ -113,12 +125,33 @@ class EdgeStack(Stack):
         prefix: str = "",
         lambdas: Path = LAMBDAS,
     ) -> None:
+        """Create the stack.
+
+        Args:
+            scope: The CDK application.
+            construct_id: The stack's name.
+            settings: The settings of the API.
+            web: The settings of the web site.
+            storage: The buckets and the state table.
+            publisher: The KMS key that signs roll-outs to devices.
+            identity: The Cognito user pool.
+            endpoints: The stack with the SageMaker endpoints, or None in a deployment without any.
+            federated: The stack with the state machine of federated runs.
+            target: The platform for which functions are packaged: AWS or the embedded cloud.
+            archives: The built files of the Lambda layers.
+            setup_files: The web app, sample data and pretrained models with which `Setup` fills the deployment, or
+                None.
+            operator: The e-mail address of the person whom `Setup` invites, or None.
+            prefix: The prefix of the names of the deployment's stacks.
+            lambdas: The folder with the functions' handlers.
+        """
         super().__init__(scope, construct_id, description="Edgetrain: the API and the web app")
         # The order follows the dependencies: the API without routes, the functions, the site, the web client, and only
         # then the routes, whose authoriser needs the client's id. The functions that run each minute and `Setup` come
         # last.
         inference = look_up_endpoints(self, endpoints)
         sign_in_url = identity.domain.base_url()
+        # The extra `pictures` is the layer with Pillow.
         layers = Layers(self, "Layers", target=target, archives=archives, extra="pictures")
         api = HttpApi(self, "Http", cors_origins=settings.cors_origins, key=storage.key)
         promotion = PromotionWorkflow(
@@ -170,11 +203,13 @@ class EdgeStack(Stack):
             devices=authoriser.function,
         )
         self.api = api
+        # By name: the routes' functions, the devices' authoriser, the steps of `Promotion`, and the two below.
         self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions}
         self.functions["WatchFleet"] = create_fleet_watch(
             self, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
         self.functions["RunSchedules"] = create_edge_schedules(route_functions)
+        # `Setup` has the custom resources that fill the deployment and invite its operator during `cdk deploy`.
         if setup_files is not None or operator is not None:
             setup = Setup(
                 self,
@@ -222,6 +257,7 @@ class EdgeStack(Stack):
 
 
 def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
+    """Convert a route's declaration into the form that `HttpApi` takes, with the function that serves it."""
     method, path = route.key.split()
     return Route(
         method=apigateway.HttpMethod[method],

@@ -1,4 +1,9 @@
-"""The records of CloudFormation: a stack with its resources and events, change sets, and the exports of all stacks."""
+"""The records of CloudFormation: a stack with its resources and events, change sets, and the exports of all stacks.
+
+This is part of the embedded cloud's CloudFormation. `operations.py` and `rollout.py` change these records, `views.py`
+turns them into the API's responses, and `keeping.py` saves them. A resource's `logical_id` is its name in the template,
+its `kind` is its type, such as `AWS::S3::Bucket`, and its `physical_id` is the value of `Ref`.
+"""
 
 import json
 import threading
@@ -11,6 +16,7 @@ from typing import Any, Final
 from localcloud.cloudformation.resources import Resource
 from localcloud.cloudformation.template import Template
 
+#: The type in the events about a stack itself.
 STACK: Final = "AWS::CloudFormation::Stack"
 
 
@@ -20,7 +26,7 @@ ATTRIBUTES: Final = ("CreationPolicy", "DeletionPolicy", "Metadata", "UpdatePoli
 
 @dataclass(frozen=True, kw_only=True)
 class Event:
-    """An event of a stack."""
+    """A change of the status of a stack or of one of its resources, as DescribeStackEvents lists it."""
 
     stack_id: str
     stack_name: str
@@ -35,7 +41,7 @@ class Event:
 
 @dataclass(frozen=True, kw_only=True)
 class Output:
-    """An output, exported or not."""
+    """An output of a stack. `export` is the name under which other stacks may import its value, if they may."""
 
     key: str
     value: str
@@ -45,7 +51,7 @@ class Output:
 
 @dataclass(frozen=True, kw_only=True)
 class Wanted:
-    """The requested state of a stack."""
+    """What a request to create or update a stack asks for: the template, its parameters, and the stack's options."""
 
     template: Template
     parameters: Mapping[str, str] = field(default_factory=dict)
@@ -69,7 +75,8 @@ class Stack:
     status: str = "REVIEW_IN_PROGRESS"
     reason: str | None = None
     resources: dict[str, Resource] = field(default_factory=dict)
-    #: Resources that its deletion or rollback has deleted or retained. They are still listed, with that status.
+    #: The resources that the stack's deletion or rollback has deleted or retained. The API still lists them, with that
+    #: status.
     former: dict[str, Resource] = field(default_factory=dict)
     outputs: list[Output] = field(default_factory=list)
     #: Names of the other stacks' exports that this stack imports.
@@ -77,11 +84,13 @@ class Stack:
     #: Values of the template's parameters, including defaults.
     resolved_parameters: dict[str, Any] = field(default_factory=dict)
     events: list[Event] = field(default_factory=list)
+    #: Whether termination protection is on.
     is_protected: bool = False
     disables_rollback: bool = False
     created_at: datetime = field(default_factory=lambda: datetime.now(UTC))
     updated_at: datetime | None = None
     deleted_at: datetime | None = None
+    #: The change set that was executed last.
     change_set_id: str | None = None
 
     @property
@@ -100,7 +109,7 @@ class Stack:
         self.add_event(self.name, self.stack_id, STACK, status, reason)
 
     def add_event(self, logical_id: str, physical_id: str, kind: str, status: str, reason: str | None = None) -> None:
-        """Add an event."""
+        """Add an event about one of the stack's resources, or about the stack itself."""
         self.events.append(
             Event(
                 stack_id=self.stack_id,
@@ -116,7 +125,11 @@ class Stack:
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """The effect of a change set on one resource."""
+    """The effect of a change set on one resource.
+
+    `action` is `Add`, `Modify` or `Remove`. A modification also has the `properties` that differ, and the names of the
+    `ATTRIBUTES` that differ.
+    """
 
     action: str
     logical_id: str
@@ -138,7 +151,11 @@ class Change:
 
 @dataclass(frozen=True, kw_only=True)
 class PropertyChange:
-    """A changed property. It is dynamic if it refers to another resource, so its value may stay the same."""
+    """A property whose declaration has changed.
+
+    `recreates` means that a new value replaces the resource. `is_dynamic` means that the declaration has a `Ref` or a
+    `Fn::GetAtt`, so that its value may turn out to be the same.
+    """
 
     name: str
     recreates: bool
@@ -147,7 +164,11 @@ class PropertyChange:
 
 @dataclass
 class ChangeSet:
-    """Planned changes of a stack, for review before they are executed."""
+    """Planned changes of a stack, for review before they are executed.
+
+    `kind` is `CREATE` or `UPDATE`. `status` says whether the change set could be created, and `execution_status`
+    whether it can be or was executed.
+    """
 
     change_set_id: str
     name: str
@@ -163,10 +184,11 @@ class ChangeSet:
 
 
 def changes_of(stack: Stack, wanted: Wanted, immutable: Callable[[str], Collection[str]]) -> Iterable[Change]:
-    """List the resources that are added, modified or removed, for a change set.
+    """Yield the resources that a change set adds, modifies or removes.
 
-    `immutable` returns the properties of a type whose change replaces the resource.
-    The CDK's command line ignores properties with references unless the change set names them.
+    The declarations in the two templates are compared as they are written, without resolving references. `immutable`
+    returns the properties of a type whose change replaces the resource. A modification lists its properties, because
+    the CDK's command line ignores those with references unless the change set names them.
     """
     before = {} if stack.wanted is None else stack.wanted.template.resources
     for logical_id, declared in wanted.template.resources.items():
@@ -194,6 +216,7 @@ def changes_of(stack: Stack, wanted: Wanted, immutable: Callable[[str], Collecti
 def _properties(
     before: Mapping[str, Any], declared: Mapping[str, Any], immutable: Collection[str]
 ) -> Iterable[PropertyChange]:
+    """Yield the properties that differ between two declarations of a resource."""
     old = before.get("Properties", {})
     new = declared.get("Properties", {})
     for name in sorted({*old, *new}):
@@ -207,6 +230,7 @@ class Exports:
     """The exports of all stacks by name."""
 
     def __init__(self) -> None:
+        # An export's name -> the stack that exports it, and its value.
         self._exported: dict[str, tuple[Stack, str]] = {}
         self._lock = threading.Lock()
 

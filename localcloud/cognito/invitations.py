@@ -1,5 +1,12 @@
 """AdminCreateUser: its checks, the temporary password, and the invitation by e-mail.
 
+The embedded cloud's Cognito leaves storing users to moto, the library that imitates AWS. `control.py` routes this
+operation through `create_user`, which adds Cognito's rules. No mail is really sent: it is written into a folder.
+
+`pool` and `user` are moto's objects. A pool's `extended_config` has the settings of CreateUserPool, and a user's
+`attribute_lookup` has the attributes by name. With `UsernameAttributes`, a user's name is an e-mail address or a phone
+number. With `AliasAttributes`, a verified address is an *alias*: a second name with which the user can sign in.
+
 https://docs.aws.amazon.com/cognito-user-identity-pools/latest/APIReference/API_AdminCreateUser.html
 """
 
@@ -21,19 +28,21 @@ from localcloud.wsgi import Reply
 
 logger = logging.getLogger(__name__)
 
+#: The invitation of a pool without a template. `{####}` is Cognito's placeholder for the password.
 SUBJECT: Final = "Your temporary password"
 TEXT: Final = "Your username is {username} and temporary password is {####}."
-#: A generated password has characters of each kind. Its symbols mean nothing in HTML.
+#: A generated password has characters of each of these kinds. The symbols need no escaping in the mail's HTML.
 CHARACTERS: Final = (string.ascii_uppercase, string.ascii_lowercase, string.digits, "!#%*+=?@^_")
-#: Way of delivery -> the attribute with its address.
+#: Each of the `DesiredDeliveryMediums` -> the user's attribute with the address for it.
 ADDRESSES: Final = {"EMAIL": "email", "SMS": "phone_number"}
 EMAIL: Final = re.compile(r"[^@\s]+@[^@\s]+")
 
 
 def create_user(pool: Any, body: Mapping[str, Any], store: Callable[[], Reply], mail: Path | None) -> Reply:
-    """Answer AdminCreateUser.
+    """Answer AdminCreateUser, whose parameters are in `body`.
 
-    `store` lets moto create the user. The invitation goes to the folder `mail`, if there is one.
+    `store` passes the request to moto, which creates the user. The invitation is written into the folder `mail`, if
+    there is one. With the action `RESEND`, an invited user gets a new temporary password, and no user is created.
 
     Raises:
         Refused: the request breaks a rule of Cognito.
@@ -83,7 +92,7 @@ def _choose_password(pool: Any, body: Mapping[str, Any]) -> str:
 
 
 def _find_invited(pool: Any, name: str) -> Any:
-    """Return a user who has not chosen a password yet."""
+    """Return the user with this name, or raise `Refused` if there is none or the user has chosen a password."""
     user = find_user(pool, name)
     if user is None:
         raise Refused("UserNotFoundException", "User does not exist.")
@@ -106,7 +115,10 @@ def _check_name(pool: Any, name: str) -> None:
 
 
 def _check_addresses(body: Mapping[str, Any], attributes: Mapping[str, str]) -> None:
-    """Check that a user has the addresses that are marked as verified, or that the invitation is asked for."""
+    """Raise `Refused` if the e-mail address is malformed, or if a required address is missing.
+
+    An address is required if it is marked as verified, or if the invitation is to be delivered to it.
+    """
     for medium, address in ADDRESSES.items():
         if not attributes.get(address) and _is_verified(attributes, address):
             raise Refused("InvalidParameterException", f"No {address} provided but {address}_verified was true")
@@ -123,9 +135,9 @@ def _is_verified(attributes: Mapping[str, str], address: str) -> bool:
 
 
 def _find_alias_holders(pool: Any, attributes: Mapping[str, str], *, may_take: bool) -> dict[str, Any]:
-    """Return the users who sign in with a verified address of the new user, by attribute.
+    """Return the other users who have a verified address of the new user as their alias, by the attribute's name.
 
-    Refuse any unless `may_take`.
+    If there is one, `Refused` is raised, unless the new user `may_take` the alias (`ForceAliasCreation`).
     """
     holders = {}
     for alias in pool.extended_config.get("AliasAttributes") or ():
@@ -137,6 +149,7 @@ def _find_alias_holders(pool: Any, attributes: Mapping[str, str], *, may_take: b
 
 
 def _invite(pool: Any, user: Any, mail: Path) -> None:
+    """Write the invitation with the user's name and temporary password into the folder `mail`."""
     template = (pool.extended_config.get("AdminCreateUserConfig") or {}).get("InviteMessageTemplate") or {}
     text = template.get("EmailMessage") or TEXT
     if "{####}" not in text:

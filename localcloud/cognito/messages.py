@@ -1,4 +1,8 @@
-"""Parse requests to the sign-in endpoints, and build their responses."""
+"""Parse requests to the sign-in endpoints, and build their responses.
+
+These are the HTTP helpers of the embedded cloud's Cognito, for its sign-in pages (`login.py`) and its OAuth endpoints
+(`exchange.py`). `Request` and `Reply` are the cloud's wrappers around WSGI.
+"""
 
 import json
 from collections.abc import Mapping
@@ -9,7 +13,9 @@ from urllib.parse import parse_qsl, urlencode, urlsplit
 from localcloud.wsgi import Reply, Request
 
 FORM: Final = "application/x-www-form-urlencoded"
+#: The largest body of a form.
 FORM_BYTES: Final = 64 * 1024
+#: The headers that keep responses with codes or tokens out of caches.
 NO_STORE: Final = {"Cache-Control": "no-store", "Pragma": "no-cache"}
 #: For endpoints that pages of other origins call. Tokens are in bodies, never in cookies, so any origin is safe.
 ANY_ORIGIN: Final = {"Access-Control-Allow-Origin": "*"}
@@ -43,6 +49,7 @@ def form_of(request: Request) -> dict[str, str]:
 
 
 def _once(text: str) -> dict[str, str]:
+    """Parse URL-encoded parameters. Raise `BadRequest` if there are too many, or one is repeated, as OAuth forbids."""
     try:
         pairs = parse_qsl(text, keep_blank_values=True, max_num_fields=100)
     except ValueError as error:
@@ -63,7 +70,10 @@ def cookie_of(request: Request, name: str) -> str:
 
 
 def set_cookie(name: str, value: str, *, seconds: int, path: str) -> str:
-    """Build an HttpOnly, SameSite cookie. It is not `Secure`, because there is no TLS here."""
+    """Return the value of a Set-Cookie header for an HttpOnly, SameSite cookie that expires after `seconds`.
+
+    The cookie is not `Secure`, because the embedded cloud has no TLS.
+    """
     return f"{name}={value}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Lax"
 
 
@@ -79,7 +89,7 @@ def error_reply(code: str, status: int = 400) -> Reply:
 
 
 def redirect(location: str, cookies: tuple[str, ...] = ()) -> Reply:
-    """Return a redirect."""
+    """Return a redirect (302) to `location` that also sets the `cookies`, which are results of `set_cookie`."""
     return Reply(302, {"Location": location, "Content-Length": "0", **NO_STORE}, (), cookies)
 
 

@@ -1,4 +1,12 @@
-"""The pool of function processes: reuses idle ones, and ends those that are outdated or idle for too long."""
+"""The pool of function processes: reuses idle ones, and ends those that are outdated or idle for too long.
+
+The embedded cloud runs each Lambda function in processes of its own, which handle one *event* (an invocation) at a
+time. Reusing one is a warm start. For each event, `executor.py` calls `take`, or starts a process and calls `add`.
+Afterwards it calls `give_back`, or `discard` if the process cannot continue. A background thread calls `reap`.
+
+A function's `revision` changes when the function is updated, which makes its existing processes *outdated*. The pool is
+thread-safe. It closes processes only after it has released its lock.
+"""
 
 import threading
 import time
@@ -19,6 +27,7 @@ class Pooled(Protocol):
     """The pool's view of a process."""
 
     configuration: FunctionConfiguration
+    # When the process was started, by the pool's clock.
     started: float
 
     @property
@@ -62,7 +71,7 @@ class Pool(Generic[Process]):
     def take(self, configuration: FunctionConfiguration) -> Process | None:
         """Return the function's most recently used idle process, marked as busy; None if a new one is needed.
 
-        Idle processes of another revision of the function are ended.
+        This also ends all idle processes that cannot be reused, such as those of an earlier revision of the function.
         """
         idle: Process | None = None
         with self._lock:
@@ -91,7 +100,7 @@ class Pool(Generic[Process]):
         raise PoolClosed
 
     def give_back(self, process: Process) -> None:
-        """Return a process after its response. It is reused, unless its function has changed."""
+        """Take a process back after its response. It becomes idle if it can be reused, and is ended otherwise."""
         with self._lock:
             self._busy.discard(process)
             keep = not self._closed and self._is_reusable(process)
@@ -108,7 +117,7 @@ class Pool(Generic[Process]):
         process.close()
 
     def reap(self) -> None:
-        """End processes that were idle for too long or are too old."""
+        """End the idle processes that have waited for too long, or that cannot be reused."""
         with self._lock:
             oldest = self._clock() - IDLE_SECONDS
             leaving = self._remove_idle(lambda since, process: since <= oldest or not self._is_reusable(process))
@@ -125,16 +134,21 @@ class Pool(Generic[Process]):
             self._closed = True
             busy = list(self._busy)
             leaving = self._remove_idle(lambda *_: True)
+        # A busy process is only killed. The thread that uses it releases its resources.
         for process in busy:
             process.kill()
         _close(leaving)
 
     def _is_reusable(self, process: Process) -> bool:
+        """Return whether a process has its function's current revision, is not too old, and is still running."""
         current = self._revisions.get(process.configuration.arn) == process.configuration.revision
         return current and self._clock() - process.started < AGE_SECONDS and not process.has_exited
 
     def _remove_idle(self, leaves: Callable[[float, Process], bool]) -> list[Process]:
-        """Remove the idle processes for which `leaves(idle since, process)` is true."""
+        """Remove and return the idle processes for which `leaves(idle since, process)` is true.
+
+        The caller holds the lock, and closes them after releasing it.
+        """
         leaving = [process for since, process in self._idle if leaves(since, process)]
         self._idle = [entry for entry in self._idle if entry[1] not in leaving]
         return leaving

@@ -1,17 +1,24 @@
-"""The permissions that a request needs: actions on resources, with the request's condition keys."""
+"""The permissions that a request needs: actions on resources, with the request's condition keys.
+
+The embedded cloud enforces IAM policies. `requests.py` and the modules `*_needs.py` derive the `Need`s of each request,
+and `authoriser.py` checks them against the caller's policies. Services that act for a role, such as SageMaker, build
+their `Need`s with the helpers here. `ACCOUNT` and `REGION` are those that this process imitates.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from localcloud.place import ACCOUNT, PARTITION, REGION
 
+#: Condition keys in lower case, each with its value or its several values.
 Values = Mapping[str, str | tuple[str, ...]]
 
 
 @dataclass(frozen=True)
 class Need:
-    """An action (`s3:GetObject`) on a resource (an ARN, or `*`).
-    `context` maps condition keys in lower case to values.
+    """One permission: an action (`s3:GetObject`) on a resource (an ARN, or `*`).
+
+    `context` has the request's values for the keys that a policy's `Condition` may test.
     """
 
     action: str
@@ -25,6 +32,7 @@ def arn_of(service: str, resource: str) -> str:
 
 
 def iam_arn(resource: str) -> str:
+    """Return the ARN of an IAM resource in this account, such as `role/NAME`. IAM's ARNs have no region."""
     return f"arn:{PARTITION}:iam::{ACCOUNT}:{resource}"
 
 
@@ -34,16 +42,19 @@ def bucket_arn(bucket: str, key: str = "") -> str:
 
 
 def deletion_need(bucket: str, key: str, version_id: str | None) -> Need:
-    """Return the permission to delete one object of DeleteObjects."""
+    """Return the permission for one entry of a DeleteObjects request: an object, or one version of it."""
     action = "s3:DeleteObject" if version_id is None else "s3:DeleteObjectVersion"
     return Need(action, bucket_arn(bucket, key), of_version(version_id))
 
 
 def existence_need(bucket: str, key: str) -> Need:
-    """Return the permission that a client needs to learn that an object does not exist."""
+    """Return the permission that a client needs to learn that an object does not exist.
+
+    Without it, S3 answers 403 instead of 404.
+    """
     return Need("s3:ListBucket", bucket_arn(bucket), {"s3:prefix": key})
 
 
 def of_version(version_id: str | None) -> Values:
-    """Return the condition keys of a request for one version."""
+    """Return the condition key of a request for one version of an object, or no key if it names no version."""
     return {} if version_id is None else {"s3:versionid": version_id}

@@ -1,4 +1,8 @@
-"""Errors of S3."""
+"""The errors of the embedded cloud's S3, with the statuses, codes and messages that AWS uses.
+
+The code that handles a request raises an `S3Error`, and `api.py` catches it and sends its `reply`. The functions here
+build the errors that several places raise. They return the error, and the caller raises it.
+"""
 
 from xml.sax.saxutils import escape
 
@@ -6,7 +10,7 @@ from localcloud.wsgi import Reply, Request, request_id
 
 
 class S3Error(Exception):
-    """An error response of S3."""
+    """An error response of S3: its HTTP status, the code by which clients recognise it, and further headers."""
 
     def __init__(self, status: int, code: str, message: str, headers: dict[str, str] | None = None) -> None:
         super().__init__(message)
@@ -33,6 +37,7 @@ def no_such_bucket() -> S3Error:
 
 
 def no_such_key(headers: dict[str, str] | None = None) -> S3Error:
+    """Return the error for a missing object. `headers` can show that its current version is a delete marker."""
     return S3Error(404, "NoSuchKey", "The specified key does not exist.", headers)
 
 
@@ -41,6 +46,7 @@ def no_such_version() -> S3Error:
 
 
 def no_such_upload() -> S3Error:
+    """Return the error for the id of a multipart upload that is not in progress."""
     return S3Error(
         404,
         "NoSuchUpload",
@@ -50,6 +56,7 @@ def no_such_upload() -> S3Error:
 
 
 def precondition_failed() -> S3Error:
+    """Return the error for a condition that does not hold, such as `If-Match` or `If-None-Match`."""
     return S3Error(412, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
 
 
@@ -75,6 +82,7 @@ def malformed_xml() -> S3Error:
 
 
 def not_implemented(header: str) -> S3Error:
+    """Return the error for a request's `header` that asks for something that is not implemented."""
     return S3Error(
         501, "NotImplemented", f"A header you provided implies functionality that is not implemented: {header}"
     )

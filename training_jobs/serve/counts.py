@@ -4,6 +4,12 @@ The counts are histograms of a version's input and answers. The function WatchFl
 and compares each day with the version's training data and its first days.
 
 A serverless container may be frozen after any request, so no timer writes them: the requests themselves do.
+
+This module runs in an endpoint's container. `app.py` calls `CountsWriter.add` after it has answered a request, and
+`__main__.py` calls `close` at the shutdown. An *answer* is one prediction. A *row* (`ReceivedCounts`) holds one *part*
+of the counts until WatchFleet has read it. A *day* is the period that WatchFleet judges as a whole, and a part with
+`ends_day` closes it at once. Before counts are written, their *small groups* are hidden: bins and categories with fewer
+than `limits.MIN_GROUP` values are merged, because they could reveal single requests.
 """
 
 import math
@@ -24,7 +30,7 @@ from edgetrain.federated.small_groups import compute_min_answers
 from training_jobs.serve.models import Log
 from training_jobs.serve.versions import Version
 
-#: The time between two writes for a version.
+#: The shortest time between two ordinary writes for a version. A row that ends a day is written at once.
 WRITE_SECONDS: Final = 10
 #: The counts of fewer answers stay in the container, because they would show single requests.
 MIN_ANSWERS: Final = compute_min_answers(limits.MIN_GROUP)
@@ -41,14 +47,19 @@ class _Unwritten:
 
     @property
     def is_enough(self) -> bool:
+        """Return whether the counts have enough answers to be written."""
         return self.counts is not None and self.counts.answers >= MIN_ANSWERS
 
     def is_due(self, now: float) -> bool:
+        """Return whether the counts have enough answers, and the last write was at least `WRITE_SECONDS` ago."""
         return self.is_enough and now - self.written_at >= WRITE_SECONDS
 
 
 class CountsWriter:
-    """Passes the counts of all versions to `write`. Thread-safe."""
+    """Collects the counts of all versions, and passes them to `write`, which stores one row. Thread-safe.
+
+    `log` takes the name of an event and its fields, and `now` returns the seconds since 1970.
+    """
 
     def __init__(self, write: Callable[[ReceivedCounts], None], log: Log, now: Callable[[], float] = time.time) -> None:
         self._write = write
@@ -60,7 +71,7 @@ class CountsWriter:
     def add(self, version: Version, counts: Counts, reference: Counts | None) -> None:
         """Add a request's counts, and write those of every version that are due.
 
-        A row can end the monitor's current day early. This happens after a large request, and around values that are
+        A row can end WatchFleet's current day early. This happens after a large request, and around values that are
         far outside the training data. These get a separate day, because a fault that begins in the evening would
         otherwise be a minority of its day.
 
@@ -85,6 +96,7 @@ class CountsWriter:
                 # Such a large request is judged at once, without waiting for the end of the day.
                 rows.append(self._take(version, ends_day=True))
             rows += [self._take(other) for other, unwritten in self._versions.items() if unwritten.is_due(now)]
+        # The rows are written outside the lock, so that other requests do not wait for the table.
         self._write_rows(rows)
 
     def close(self) -> None:
@@ -99,6 +111,7 @@ class CountsWriter:
         counts = pending.counts
         pending.counts = None
         pending.written_at = self._now()
+        # `trim_counts` drops the last histograms if the part would be too large.
         publishable = counts and trim_counts(hide_small_groups(counts, limits.MIN_GROUP))
         return self._make_row(version, publishable, ends_day=ends_day)
 

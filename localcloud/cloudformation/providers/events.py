@@ -1,4 +1,10 @@
-"""CloudFormation's provider for EventBridge rules, which creates a rule together with its targets."""
+"""CloudFormation's provider for EventBridge rules, which creates a rule together with its targets.
+
+The embedded cloud's CloudFormation has one *provider* for each type of resource, which calls that service's API through
+`self.client`. `ServiceProvider` (`base.py`) explains the class attributes. `Declared` is a resource as the template
+wants it, with a generated `name`, and `Resource` is one that exists, with its last properties. `Made` has the values of
+`Ref` and `Fn::GetAtt`. `chosen(mapping, *names)` returns the entries with these names, as far as they exist.
+"""
 
 import json
 from collections.abc import Mapping
@@ -7,6 +13,7 @@ from typing import Any, Final
 from localcloud.cloudformation.providers.base import ServiceProvider, chosen, flat_tags, unless_gone
 from localcloud.cloudformation.resources import Declared, Made, Resource
 
+#: The error codes that a deletion ignores, because the rule no longer exists.
 GONE: Final = ("ResourceNotFoundException",)
 
 
@@ -25,6 +32,7 @@ class RuleProvider(ServiceProvider):
     )
 
     def create(self, declared: Declared) -> Made:
+        """Create the rule and its targets. If the targets fail, the rule is deleted again."""
         wanted = declared.properties
         names = {"Name": wanted.get("Name", declared.name), **chosen(wanted, "EventBusName")}
         tags = [{"Key": key, "Value": value} for key, value in flat_tags(wanted).items()]
@@ -35,10 +43,12 @@ class RuleProvider(ServiceProvider):
             self.client.delete_rule(**names)
             raise
         # The physical id of a rule on another bus than the default one is `BUS|NAME`; `_names` takes it apart.
+        # `EventBusName` may be an ARN, which ends in `/BUS`.
         bus = str(wanted.get("EventBusName", "default")).rpartition("/")[2]
         return Made(names["Name"] if bus == "default" else f"{bus}|{names['Name']}", {"Arn": arn})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
+        """Change the rule in place. Targets and tags that the template no longer has are removed separately."""
         wanted = declared.properties
         names = _names(resource)
         self.client.put_rule(**names, **_settings(wanted))
@@ -58,6 +68,7 @@ class RuleProvider(ServiceProvider):
         return Made(resource.physical_id, resource.attributes)
 
     def delete(self, resource: Resource) -> None:
+        """Delete the rule after its targets, because EventBridge refuses to delete a rule that has any."""
         names = _names(resource)
         bus = chosen(names, "EventBusName")
 
@@ -75,6 +86,7 @@ class RuleProvider(ServiceProvider):
 
 
 def _names(resource: Resource) -> dict[str, str]:
+    """Return the parameters that identify an existing rule: `Name`, and `EventBusName` if the template has one."""
     return {"Name": resource.physical_id.rpartition("|")[2], **chosen(resource.properties, "EventBusName")}
 
 
