@@ -27,8 +27,8 @@ from edgetrain.inputs.tables.table import Table
 NUMBERING: Final = re.compile(
     r"((row|object|sample|record|lfd)[ ._-]*(id|idx|index|nr|no|number)|id|idx|index|nr|no\.|row|#)\W*"
 )
-#: The names that R and pandas give to saved row numbers, in lower case. A part of such a table has gaps in them.
-SAVED_INDEX: Final = re.compile(r"row[ ._]?names|unnamed: 0")
+#: The name that R gives to saved row numbers, in lower case. A part of such a table has gaps in them.
+SAVED_INDEX: Final = re.compile(r"row[ ._]?names")
 #: Names of other ids, such as `patient_id` and `PassengerId`.
 ID: Final = re.compile(r"(?i:(.*[\W_])?(id|uid|uuid)|id[\W_].*)|.*[a-z](Id|ID)")
 #: A time of day such as `08.30`, or a day and a month such as `24.12`. Both would be read as decimal numbers.

@@ -169,7 +169,6 @@ def test_what_a_column_becomes(proposal, cells, found):
     ("name", "is_id"),
     [
         ("rownames", True),
-        ("Unnamed: 0", True),
         ("patient_id", True),
         ("PassengerId", True),
         ("ID", True),

@@ -209,7 +209,9 @@ def test_copies_share_a_side_also_at_clients_with_different_shares(federation):
     index = import_clients(federation, TASK, ArraySource(TASK, clients, USUAL))
     assert not set.intersection(*sides(federation, index))
     assert index.notes == ("Copies of other examples, each kept with its original in training or test: 200",)
-    apart = ArraySource(TASK, clients, ImportHoldOut(0.1, 0, 100, is_apart=True))
+    # If each client draws for itself, equal inputs get on both sides. They flatter a model only with equal labels.
+    assert import_clients(federation, TASK, ArraySource(TASK, clients, APART)).caveats == ()
+    apart = ArraySource(TASK, clients | {"small": (X[:200], Y[:200])}, APART)
     assert "The training data have copies" in import_clients(federation, TASK, apart).caveats[0]
 
 
