@@ -180,7 +180,7 @@ def ended(trainings: Trainings, started: TrainingExecution) -> TrainingDocument:
 
     Raises:
         DataNotFound: no training took place, because too few corrected images had been accepted since the last one
-            (`edgetrain retrain --min`).
+            (`edgetrain feedback retrain --min`).
         EdgetrainError: the training failed; the class is that of the execution's error.
     """
     execution = trainings.executions.describe(started.execution_arn)
