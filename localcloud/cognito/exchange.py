@@ -12,7 +12,6 @@ refresh tokens under random names: `keep` stores a value and returns its name, `
 removes it. In contrast, `client.grants` are the OAuth flows that the client may use.
 """
 
-import binascii
 import hashlib
 import hmac
 from base64 import b64decode, urlsafe_b64encode
@@ -195,7 +194,7 @@ def _basic(header: str, status: int) -> tuple[str, str]:
     scheme, _, encoded = header.partition(" ")
     try:
         client_id, colon, secret = b64decode(encoded.strip(), validate=True).decode().partition(":")
-    except (binascii.Error, UnicodeDecodeError) as error:
+    except ValueError as error:
         raise OAuthError("invalid_client", status) from error
     if scheme.lower() != "basic" or not colon:
         raise OAuthError("invalid_client", status)

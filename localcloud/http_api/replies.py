@@ -1,7 +1,6 @@
 """Convert the return values of functions to HTTP responses, and build the gateway's own responses."""
 
 import base64
-import binascii
 import json
 import re
 from collections.abc import Mapping
@@ -83,7 +82,7 @@ def _body(answer: Mapping[str, Any]) -> bytes:
         return body.encode("utf-8", "surrogatepass")
     try:
         return base64.b64decode(body, validate=True)
-    except binascii.Error as error:
+    except ValueError as error:
         raise Malformed("body is not base64, and isBase64Encoded says that it is") from error
 
 

@@ -6,7 +6,6 @@ compare the two with `check`. The errors have S3's own codes.
 """
 
 import base64
-import binascii
 import hashlib
 import zlib
 from collections.abc import Callable
@@ -123,7 +122,7 @@ def check_content_md5(sent: str, md5: bytes) -> None:
     """
     try:
         wanted = base64.b64decode(sent, validate=True)
-    except binascii.Error:
+    except ValueError:
         wanted = b""
     # An MD5 digest has 16 bytes.
     if len(wanted) != 16:
@@ -140,7 +139,7 @@ def check(algorithm: str, sent: str, digest: bytes) -> None:
     """
     try:
         wanted = base64.b64decode(sent, validate=True)
-    except binascii.Error:
+    except ValueError:
         wanted = b""
     if len(wanted) != len(digest):
         raise invalid_request(f"Value for {header_of(algorithm)} header is invalid.")

@@ -14,7 +14,6 @@ sites pass the Lambda authoriser of `serve_authoriser`. A route's *key* is its m
 """
 
 import base64
-import binascii
 import json
 import os
 import time
@@ -145,7 +144,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
     if event.get("isBase64Encoded"):
         try:
             content = base64.b64decode(body, validate=True)
-        except binascii.Error as error:  # API Gateway never sends this, but others may invoke the function
+        except ValueError as error:  # API Gateway never sends this, but others may invoke the function
             raise RequestRefused("the event's body is not base64", code="body_invalid") from error
     else:
         # `surrogatepass` keeps a lone surrogate from raising here. The code that parses the body refuses such bytes.

@@ -315,7 +315,7 @@ def test_a_machine_is_refused(world, secret, scope, error):
     assert (reply.status, document(reply)) == (400, {"error": error})
 
 
-@pytest.mark.parametrize("header", ["Basic !!!", "Basic bm9jb2xvbg==", "Bearer abc", "Basic", "Basic //79"])
+@pytest.mark.parametrize("header", ["Basic !!!", "Basic bm9jb2xvbg==", "Bearer abc", "Basic", "Basic //79", "Basic é"])
 def test_a_broken_authorization_is_a_wrong_client(world, header):
     form = {"grant_type": "client_credentials"}
     reply = world.browser.ask("POST", "/oauth2/token", form, authorization=header)

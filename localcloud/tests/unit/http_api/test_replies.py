@@ -86,6 +86,7 @@ def test_headers_that_are_the_gateways():
         {"statusCode": 200, "body": {"not": "text"}},
         {"statusCode": 200, "body": 7},
         {"statusCode": 200, "body": "!", "isBase64Encoded": True},
+        {"statusCode": 200, "body": "é", "isBase64Encoded": True},
         {"statusCode": 200, "headers": ["a"]},
         {"statusCode": 200, "headers": {"a": ["b"]}},
         {"statusCode": 200, "headers": {"a": "b\r\nset-cookie: c=d"}},

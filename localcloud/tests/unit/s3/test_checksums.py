@@ -53,7 +53,13 @@ def test_another_bodys_checksum(s3, bucket, wrong):
 
 
 @pytest.mark.parametrize(
-    ("sent", "code"), [({"ChecksumSHA256": "c2hvcnQ="}, "InvalidRequest"), ({"ContentMD5": "?"}, "InvalidDigest")]
+    ("sent", "code"),
+    [
+        ({"ChecksumSHA256": "c2hvcnQ="}, "InvalidRequest"),
+        ({"ContentMD5": "?"}, "InvalidDigest"),
+        ({"ChecksumSHA256": "é"}, "InvalidRequest"),
+        ({"ContentMD5": "é"}, "InvalidDigest"),
+    ],
 )
 def test_what_is_no_checksum(s3, bucket, sent, code):
     with pytest.raises(ClientError) as caught:

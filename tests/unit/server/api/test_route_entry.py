@@ -81,8 +81,9 @@ def test_what_api_gateway_leaves_out_is_empty() -> None:
     assert (request.body, request.query, request.path, request.headers) == (b"", "", {}, {"content-type": "x"})
 
 
-def test_an_event_with_invalid_base64_is_refused(api: Api) -> None:
-    event = event_of("POST", DETECTIONS, JSON, make_image(jpeg())) | {"body": "!", "isBase64Encoded": True}
+@pytest.mark.parametrize("body", ["!", "é"])
+def test_an_event_with_invalid_base64_is_refused(api: Api, body: str) -> None:
+    event = event_of("POST", DETECTIONS, JSON, make_image(jpeg())) | {"body": body, "isBase64Encoded": True}
     answer = api.play(event)
     assert (answer.status, answer.error) == (400, "body_invalid")
 
