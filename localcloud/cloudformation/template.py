@@ -113,8 +113,10 @@ def references(node: Any) -> Iterator[str]:
             if name == "Fn::GetAtt":
                 yield (value if isinstance(value, str) else value[0]).split(".", 1)[0]
             elif name == "Fn::Sub":
-                text = value if isinstance(value, str) else value[0]
-                yield from (variable.split(".", 1)[0].strip() for variable in VARIABLE.findall(text))
+                text, *own = [value] if isinstance(value, str) else value
+                # The function's own variables hide resources of the same name.
+                used = {variable.strip() for variable in VARIABLE.findall(text)}.difference(*own)
+                yield from (variable.split(".", 1)[0] for variable in used)
             yield from references(value)
 
 

@@ -5,6 +5,8 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
+from localcloud.cloudformation.template import Template
+
 BUCKET = {"Type": "AWS::S3::Bucket"}
 GROUP = {"Type": "AWS::Logs::LogGroup", "Properties": {"RetentionInDays": 7}}
 ROLE = {
@@ -439,6 +441,20 @@ def test_a_wrong_template_makes_no_stack(cloud, name, template, word):
         cloud.cloudformation.create_stack(StackName=name, TemplateBody=json.dumps(template))
     with pytest.raises(ClientError, match="does not exist"):
         cloud.stack(name)
+
+
+@pytest.mark.parametrize(
+    ("argument", "needed"),
+    [
+        (["${B}", {"B": "text"}], set()),
+        (["${B.Arn}", {"B.Arn": "text"}], set()),
+        (["${B.Arn}", {"B": "text"}], {"B"}),
+        (["${B}", {"B": {"Ref": "B"}}], {"B"}),
+    ],
+)
+def test_a_substitutions_own_variable_is_no_resource(argument, needed):
+    resources = {"A": BUCKET | {"Properties": {"BucketName": {"Fn::Sub": argument}}}, "B": BUCKET}
+    assert Template.parse(json.dumps({"Resources": resources})).needs("A") == needed
 
 
 def test_a_template_in_yaml(cloud, name):
