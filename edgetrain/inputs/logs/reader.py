@@ -43,7 +43,7 @@ def make_reading(settings: Windows, given: Reading) -> Reading:
     `given` is what the user says about the file. The columns of a file without a header are called 1, 2 and so on. So
     if all channels have such names, no header is expected, unless the user says otherwise.
     """
-    is_numbered = all(name.isdigit() and int(name) for name in settings.channels)
+    is_numbered = all(name.isdecimal() and int(name) for name in settings.channels)
     return replace(
         given,
         names=(*given.names, *settings.list_columns()),

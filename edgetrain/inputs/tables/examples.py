@@ -91,7 +91,7 @@ class Form:
         names = (*self.learned, *(self.columns.names if self.columns else ()))
         # If all columns are named by numbers from 1, the training data had no header. The file is then read without
         # one, unless the user says otherwise.
-        is_numbered = self.columns is not None and all(name.isdigit() and int(name) for name in names)
+        is_numbered = self.columns is not None and all(name.isdecimal() and int(name) for name in names)
         columns = self.columns.columns if self.columns else ()
         categories = [str(value) for column in columns if isinstance(column, Category) for value in column.values]
         return replace(
@@ -154,7 +154,7 @@ class Form:
         if (
             table.has_header
             or self.columns is None
-            or not all(name.isdigit() for name in (*self.learned, *self.columns.names))
+            or not all(name.isdecimal() for name in (*self.learned, *self.columns.names))
         ):
             return table
         # `numbers` names the training data's columns up to the last one that is used, and `others` is that without the

@@ -15,7 +15,7 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs import encode
 from edgetrain.inputs.logs.cutter import Cut
 from edgetrain.inputs.logs.files import WHOLE
-from edgetrain.inputs.logs.reader import LogReader
+from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.tables.reading import Reading, read_table
 
@@ -152,3 +152,7 @@ def test_no_other_line_counts_as_cut_off(tmp_path):
     ):
         with pytest.raises(DataFileInvalid, match=message):
             read_table(tmp_path, Reading(is_log=is_log), (write_log() + end).encode())
+
+
+def test_a_circled_digit_is_a_name_and_not_a_channels_number():
+    assert make_reading(Windows(channels=("①",), rate=10, length=16, hop=12), Reading()).header is None

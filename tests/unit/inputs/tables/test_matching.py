@@ -4,7 +4,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.matching import match_columns, match_names
+from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.tables import Category, Columns, Date, Number
 
@@ -69,3 +71,10 @@ def test_only_inputs_that_are_marked_as_added_leave_the_test_rows():
     assert match_columns(old, Columns(*grown, added=["Line=C", "Noise"])).keeps_test_rows
     assert not match_columns(old, Columns(*grown, added=["Noise"])).keeps_test_rows
     assert not match_columns(old, Columns(*grown[::-1], added=["Line=C", "Noise"])).keeps_test_rows
+
+
+def test_a_circled_digit_is_a_name_and_not_a_columns_number(tmp_path) -> None:
+    form = Form("classification", ("a", "b"), ("①",), Columns(Number("1")))
+    assert form.adapt_reading(Reading()).header is None
+    (path := tmp_path / "rows.csv").write_text("5\n6\n")
+    assert form.align_new_rows(read_table(path, Reading(header=False))).names == ("1",)
