@@ -112,6 +112,9 @@ def _refused_at(text: str) -> Fault | None:
         elif piece[0] == '"':
             name = piece
             place = token.start()
-        elif (number := NUMBER.match(piece)) and not math.isfinite(float(number[0])):
-            return Fault(token.start(), no_number(number[0]))
+        elif number := NUMBER.match(piece):
+            # The parser keeps an integer exact, even if it is too large for a float.
+            is_integer = number[0].removeprefix("-").isdecimal()
+            if not is_integer and not math.isfinite(float(number[0])):
+                return Fault(token.start(), no_number(number[0]))
     return None

@@ -25,6 +25,13 @@ def test_a_fault_has_a_place_and_a_cause(text):
     assert caught.value.line == 1
 
 
+@pytest.mark.parametrize(("rest", "cause"), [('"a": 1', "'a' is given twice"), ('"b": NaN', "NaN is not")])
+@pytest.mark.parametrize("sign", ["", "-"])
+def test_a_long_integer_is_not_blamed_for_a_later_fault(sign, rest, cause):
+    with pytest.raises(JsonInvalid, match=cause):
+        parse_json(f'{{"a": {sign}{"9" * 400}, {rest}}}')
+
+
 def test_the_words_around_a_fault_are_shown_without_control_characters():
     with pytest.raises(JsonInvalid, match=r'^line 3, column 14: .* \(near .*"rounds": 3, \\x9b2J \}'):
         parse_json('{\n"task": "digits",\n"rounds": 3, \x9b2J\n}')
