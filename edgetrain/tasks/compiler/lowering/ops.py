@@ -92,6 +92,8 @@ def window(t: Tensor, axis: int, begin: int, length: int, channels: tuple[int, i
     If `channels` is given as (first, count), only these channels are returned.
     """
     extent = t.shape[axis]
+    # A window that lies wholly outside `t` is moved to its edge, where the slice is empty instead of negative.
+    begin = min(max(begin, -length), extent)
     low = max(begin, 0)
     high = min(begin + length, extent)
     starts = [0] * len(t.shape)

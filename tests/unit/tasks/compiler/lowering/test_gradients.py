@@ -2,11 +2,24 @@
 
 import numpy as np
 import pytest
+from keras import layers
 
 from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler import variables
 from edgetrain.tasks.registry import get_task
-from tests.helpers.models.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps
+from tests.helpers.models.networks import (
+    BATCH,
+    CLASSES,
+    IMAGES,
+    NETWORKS,
+    conv,
+    exported,
+    exported_of,
+    partitions,
+    random_images,
+    row,
+    tensorflow_steps,
+)
 
 pytestmark = pytest.mark.tensorflow
 
@@ -30,6 +43,15 @@ def test_gradients_are_tensorflows(network, images, mask):
 
 def test_gradients_on_real_images():
     check(exported("digits-cnn"), get_task("digits").load().x[:BATCH], MASKS["of all"])
+
+
+@pytest.mark.parametrize("strides", [1, 2])
+def test_a_kernel_may_reach_far_beyond_the_image(strides):
+    def build():
+        return row((2, 2, 2), conv(3, 1), conv(4, 7, strides=strides), layers.Flatten(), layers.Dense(CLASSES))
+
+    program = exported_of("large-kernel", build)
+    check(program, random_images(np.random.default_rng(3), program.spec.x.shape), MASKS["of all"])
 
 
 def check(program, x, mask):
