@@ -62,7 +62,7 @@ def read_serving_settings(app: App) -> Serving:
     def read_setting(name: str, default: Any = None) -> Any:
         """Return a value of the context. An empty one counts as not set."""
         value = app.node.try_get_context(name)
-        return default if value in {None, ""} else value
+        return default if value in (None, "") else value
 
     def read_capacity(name: str, share: int) -> Capacity:
         # `name` is the setting with the instance type, and `share` the default concurrency of a serverless endpoint.

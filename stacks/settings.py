@@ -87,6 +87,17 @@ def check_keys(context: Mapping[str, Any]) -> None:
         raise UsageError(f"-c {key}: there is no such setting: {expected}")
 
 
+def check_single_values(context: Mapping[str, Any]) -> None:
+    """Check that no setting is a list or an object with entries, as cdk.json would allow.
+
+    Raises:
+        UsageError: the message names the setting.
+    """
+    for name, value in context.items():
+        if name in KEYS and value and isinstance(value, list | dict):
+            raise UsageError(f"{name} is {value!r}: expected a text or a number, as in -c {name}=VALUE")
+
+
 def read_matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: str) -> str | None:
     """Return the context's setting `name`, which must match `pattern`, or None if it is not set.
 
@@ -94,7 +105,7 @@ def read_matching_setting(node: Node, name: str, pattern: re.Pattern[str], expec
         UsageError: it does not match. The message contains what is `expected`.
     """
     value = node.try_get_context(name)
-    if value in {None, ""}:
+    if value in (None, ""):
         return None
     if not pattern.fullmatch(str(value)):
         raise UsageError(f"{name} is {value!r}: expected {expected}")
@@ -180,11 +191,12 @@ def check_concurrency(given: Any) -> None:
 
 
 def check_settings(context: Mapping[str, Any]) -> None:
-    """Check the context's keys, the Lambda concurrency, and the regions.
+    """Check the context's keys, the form of its values, the Lambda concurrency, and the regions.
 
     The target region comes from the CDK's command line.
     """
     check_keys(context)
+    check_single_values(context)
     check_concurrency(context.get("lambda_concurrency"))
     region = os.environ.get(REGION_VARIABLE)
     check_region(region)

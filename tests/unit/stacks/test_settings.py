@@ -8,6 +8,7 @@ import pytest
 
 from edgetrain.errors import UsageError
 from stacks.project import PROJECT
+from stacks.serving import read_serving_settings
 from stacks.settings import (
     KEYS,
     check_concurrency,
@@ -37,6 +38,20 @@ def test_the_memory_of_functions() -> None:
     assert (read(None), read("3008")) == (1769, 3008)
     with pytest.raises(UsageError, match="client_memory_size is 20000: expected a whole number from 256 to 10240"):
         read("20000")
+
+
+@pytest.mark.parametrize("value", [["objects", "detection"], {"a": 1}])
+@pytest.mark.parametrize("name", ["serve", "web_domain", "alarm_email"])
+def test_a_setting_with_several_values_is_refused_by_name(name: str, value: Any) -> None:
+    with pytest.raises(UsageError, match=f"^{name} is .*: expected a text or a number"):
+        check_settings({name: value})
+
+
+@pytest.mark.parametrize("name", ["serve", "endpoints"])
+def test_an_empty_list_is_refused_by_the_settings_reader(name: str) -> None:
+    app: Any = SimpleNamespace(node=SimpleNamespace(try_get_context={name: []}.get))
+    with pytest.raises(UsageError, match=f"^{name} is "):
+        read_serving_settings(app)
 
 
 def test_the_cdks_own_keys_are_ignored() -> None:
