@@ -2,6 +2,9 @@
 
 Messages are written without knowing the command line. If the user has typed `--cloud aws`, the advice `edgetrain runs
 list` would go to the embedded cloud, so the console prints `edgetrain runs list --cloud aws`.
+
+`console.py` passes messages through `completed` before it prints them. A `context` is that of Click, on which Typer is
+built: it has the running command, the values of its parameters, and the source of each value.
 """
 
 import re
@@ -9,7 +12,8 @@ import shlex
 from contextvars import ContextVar
 from typing import Any, Final
 
-#: Parameter -> option, for those that choose where a command works. A site's stack is not the operator's.
+#: The options that choose where a command works, by the name of the command function's parameter.
+#: `--stack` has two parameter names, so that a site's stack is never passed on as the operator's, or the reverse.
 PLACES: Final = {
     "cloud": "--cloud",
     "stack": "--stack",
@@ -21,6 +25,7 @@ PLACES: Final = {
 #: Matches an advised command in backticks, or in a shell's `$(...)`.
 ADVICE: Final = re.compile(r"(?<=`)edgetrain [a-z][^`\n]*(?=`)|(?<=\$\()edgetrain [a-z][^()\n]*(?=\))")
 #: Click's context of the command that is running, or whose error is being reported.
+#: `groups.py` sets it when a command starts, and `application.py` resets it.
 RUNNING: ContextVar[Any] = ContextVar("command", default=None)
 
 
@@ -36,6 +41,7 @@ def _add_places(advice: str, context: Any) -> str:
     command = context.find_root().command
     for word in words[1:]:  # descend through the groups; arguments and options name no subcommand
         command = getattr(command, "commands", {}).get(word, command)
+    # A parameter must match in both its name and its option, which keeps the two meanings of `--stack` apart.
     accepted = {(parameter.name, parameter.opts[0]) for parameter in command.params}
     added = [
         shlex.join([option, str(context.params[name])])

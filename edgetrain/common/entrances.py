@@ -1,8 +1,10 @@
 """Track whether Edgetrain was entered through a command or from a Python program.
 
 Messages are written for the command line, and advise options such as `--test-share`. For a Python program they are
-reworded to name keywords such as `test_share=` (`edgetrain.sdk.wording`). Commands call the Python API, too, so it has
-to know when to leave the words as they are.
+reworded to name keywords such as `test_share=` (`edgetrain.sdk.wording`). Commands call the Python API, too, so the API
+has to know when to leave the words as they are.
+
+`cli/application.py` runs each command within `enter_command`, and `sdk/wording/boundary.py` asks `is_command_running`.
 """
 
 from collections.abc import Callable, Iterator
@@ -10,17 +12,20 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
-#: Rewords a message for the program's call that is running, if there is one.
+#: While a program's call of the Python API is running: the function that rewords a message for it. Otherwise None.
+#: `sdk/wording/boundary.py` sets it, and `reporter.py` applies it to notes.
 REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=None)
-#: An item for each running command. It is not a context variable, because a command's threads belong to it, too.
+#: A counter of the running commands: only the list's length matters. It is not a context variable, because the threads
+#: that a command starts have to see it, too.
 _COMMANDS: Final[list[None]] = []
 #: Whether this process is the program `edgetrain`, so that no code of a caller runs after its command.
+#: `cli/__init__.py` sets it. Only then may `tasks/files/keras_import.py` hide optional libraries from Keras.
 IS_OWN_PROCESS: Final = ContextVar("is_own_process", default=False)
 
 
 @contextmanager
 def enter_command() -> Iterator[None]:
-    """Keep the words of the command line in all messages during the block."""
+    """Mark a command as running during the block, so that all messages keep the words of the command line."""
     _COMMANDS.append(None)
     try:
         yield

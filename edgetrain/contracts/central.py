@@ -4,6 +4,14 @@ The state machine `CentralTraining` takes a `TrainingInput`. StartTraining write
 job's request. The job's archive has a `TrainedModel`. ScoreModel compares it with the live version (`ScoredModel`),
 RegisterModel publishes it, and PromoteModel or RejectModel ends with the `TrainingOutcome`. Between the steps, mostly
 the training's id travels.
+
+The steps are in `server/central/`, each in the module of its name; RejectModel and FailTraining are in `ending.py`. The
+records that are named by a file, such as `training.json`, are stored in RunsBucket. A task's *pointer* is the object
+`served.json`, which names its live version. An *execution* is one run of the state machine, and a request's `input` is
+*unchecked* if it is the JSON with which the execution was started, which may be invalid.
+
+`optional()` and `exclude_if` leave a field out of the JSON while it has its default. `SINGLE_EXAMPLES` marks a field
+that shows single examples, and that is emptied before more people may read the record (`single_examples.py`).
 """
 
 from typing import Annotated, Any, Final, Literal
@@ -72,8 +80,9 @@ class TrainedModel(Contract):
     metrics: dict[str, float]
     history: tuple[dict[str, float], ...]
     hyperparameters: dict[str, Any]
+    #: Sentences about what the model has taken over from its base version, if the task has changed since.
     carried: Carried = ()
-    #: Only jobs of earlier releases wrote it.
+    #: The expected detections in a test image, with which devices test a version. Only earlier releases' jobs wrote it.
     golden: Annotated[GoldenTest | None, SINGLE_EXAMPLES] = None
     # For a detector: the score below which a detection is doubtful.
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
@@ -129,6 +138,7 @@ class TrainingInput(Contract):
     base_version: VersionOrLive | None = Field(
         default=None, description="Start from the weights of this version, or of the `live` one."
     )
+    # *Feedback* is images with labels that users or devices have sent to the API.
     min_feedback: int | None = Field(
         default=None,
         ge=1,
@@ -141,6 +151,7 @@ class TrainingInput(Contract):
         "Whether the result may go live with another interface. "
         "Default: unless it would refuse input that the live version answers."
     )
+    # A schedule is a rule by which the function RunSchedules retrains a task without an operator.
     release_terms: ReleaseTerms | None = optional("Set by a schedule: what else the result needs to go live.")
     training_id: Identifier | None = None
 
@@ -168,6 +179,7 @@ class TrainingRecord(Contract):
     training_id: Identifier
     task: Identifier
     input: TrainingInput
+    #: The data set that the job trains on. It stays the same if newer data are imported meanwhile.
     dataset_id: Identifier
     job_name: str
     execution_arn: str
@@ -177,8 +189,8 @@ class TrainingRecord(Contract):
     archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
     #: The model for which a detector's images were imported.
     model: str | None = Field(default=None, exclude_if=lambda model: model is None)
-    #: The live version at the start.
-    #: ScoreModel needs it if it was only rolled out, because that step may not read roll-outs.
+    #: The live version at the start. ScoreModel needs it if that version was rolled out to devices but not promoted,
+    #: because that step has no permission to read roll-outs.
     live_version: int | None = Field(default=None, exclude_if=lambda version: version is None)
 
 
@@ -189,6 +201,7 @@ class StartedTraining(Contract):
     """
 
     training_id: Identifier
+    #: False if there are no new data, so that no job starts.
     is_due: bool
     job: dict[str, Any] | None
 
@@ -201,6 +214,7 @@ class ScoredModel(Contract):
 
     training_id: Identifier
     metrics: dict[str, float]
+    #: The new model's result for each class, by the class's name.
     by_class: dict[str, float] = Field(default_factory=dict)
     carried: Carried = ()
     live_version: int | None
@@ -211,13 +225,16 @@ class ScoredModel(Contract):
     why: str
     #: True if the model was not found worse, but may only be promoted by hand.
     needs_person: bool = Field(default=False, exclude_if=lambda needs: not needs)
+    #: How the new model's input and answers differ from the live version's, such as other columns or classes.
     interface_change: InterfaceChange | None = optional()
     #: The metrics of each epoch, as the job printed them.
     history: tuple[dict[str, float], ...] = ()
     #: A detector's worst images; earlier releases kept the first ones of the test set.
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()
+    #: The part of the data set from which the `pictures` come: `validation` or `test`.
     images_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
     quality: ModelResults | None = optional()
+    #: A decision threshold for each class, in the order of the labels.
     thresholds: Thresholds | None = optional(
         "Those that an operator has chosen for the base version, if they are kept."
     )
@@ -260,6 +277,7 @@ class Promotion(Contract):
     endpoint: str | None
     before: str | None = None
     config: str | None = None
+    #: `promotion.json` always has CHANGING. A reply has one of the other two, and `why` explains a rejection.
     state: Literal["CHANGING", "PROMOTED", "REJECTED"] = "CHANGING"
     why: str | None = None
 
@@ -298,6 +316,7 @@ class TrainingOutcome(Contract):
     ended_at: str
 
 
+# The request of WriteTrainingReport, which stores the training's report.
 class WriteTrainingReportRequest(Contract):
     """An execution that is about to end; `input` is its own, unchecked."""
 

@@ -2,6 +2,12 @@
 
 With it, an endpoint, a device and a browser all detect in the same way (docs/adr/0010-one-detection-everywhere.md). The
 functions that the docstrings name as `detection...` are in `edgetrain.models.detection`.
+
+A *host* is any of these three. An *SSD* (single-shot detector) predicts a box and class logits for each of many fixed
+default boxes, its *anchors*, which are laid out in the cells of one or more grids, the *feature maps*.
+
+A version's *manifest* lists its files, and its *lineage* is the manifest's dictionary of facts about how the version
+was made. A *trainer* is a task's own training code, in place of a program that Edgetrain has compiled.
 """
 
 from typing import Annotated, Final, Literal
@@ -20,7 +26,7 @@ DOUBT_SCORE: Final = "doubt_score"
 TRAINER_MIN_SCORE: Final = "min_score"
 #: The task of the pretrained detectors.
 PRETRAINED_TASK: Final = "objects"
-#: The task as which `edgetrain setup` serves DETR.
+#: The task under whose name `edgetrain setup` serves DETR, a pretrained detector for the classes of the data set COCO.
 COCO_TASK: Final = "coco"
 
 
@@ -44,9 +50,12 @@ class SsdAnchors(Contract):
     """
 
     strides: tuple[Annotated[int, Field(ge=1)], ...] = Field(min_length=1)
+    # The anchors' size as a fraction of the input. It grows evenly from the first feature map to the last.
     min_scale: float = Field(gt=0, le=1)
     max_scale: float = Field(gt=0, le=1)
+    # Width divided by height. Each cell has one anchor for each ratio.
     aspect_ratios: tuple[Annotated[float, Field(gt=0)], ...] = Field(min_length=1)
+    # The ratio of one more anchor in each cell, whose size is between this map's and the next one's.
     interpolated_aspect_ratio: float = Field(default=1.0, ge=0, description="0: no anchor between two scales.")
     fewer_in_first_map: bool = Field(default=False, description="Three anchors a cell in the first map.")
     offset: float = Field(default=0.5, ge=0, le=1)
@@ -63,6 +72,8 @@ class SsdDecoder(Contract):
     boxes: str
     logits: str
     background: bool
+    # An anchor's centre is moved by `encoding / centre_scale` times its size, and its height and width are multiplied
+    # by `exp(encoding / size_scale)`.
     centre_scale: float = Field(gt=0)
     size_scale: float = Field(gt=0)
     anchors: SsdAnchors

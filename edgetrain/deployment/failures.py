@@ -1,7 +1,11 @@
-"""Converts errors of `localcloud` to Edgetrain's, with Edgetrain's commands in the messages.
+"""Convert errors of `localcloud` to Edgetrain's, with Edgetrain's commands in the messages.
 
-`localcloud` knows nothing of Edgetrain. Each of its errors has a `fact` and a `remedy`, and the remedy may name its own
-command line. Edgetrain has an error class of the same name for each, except those in `NAMES`.
+Code that calls `localcloud`, the embedded cloud, does so within `translated_errors`, as in `embedded.py` and
+`process.py`.
+
+`localcloud` knows nothing of Edgetrain. Each of its errors has a `fact`, which says what is wrong, and may have a
+`remedy`, which may name its own command line. `edgetrain/errors.py` must have a class of the same name for each error
+in `localcloud/errors.py`, except for those in `NAMES`.
 """
 
 from collections.abc import Iterator
@@ -30,7 +34,9 @@ def translated_errors() -> Iterator[None]:
         kind = NAMES.get(type(error)) or getattr(errors, type(error).__name__)
         remedy = error.remedy
         if isinstance(error, PackageMissing):
+            # The package is one of Edgetrain's dependencies, and this command installs all of them.
             remedy = install_command()
         elif remedy:
+            # Only an existing remedy is replaced: an error without one stays without.
             remedy = REMEDIES.get(type(error), remedy)
         raise kind(f"{error.fact}: {remedy}" if remedy else error.fact) from error

@@ -1,4 +1,8 @@
-"""`edgetrain web share`: open the embedded cloud's web app to the local network."""
+"""`edgetrain web share`: open the embedded cloud's web app to the local network.
+
+`web.py` registers this function in the group `web`, and its docstring is the command's help. The parameter `data_dir`
+becomes the option `--data-dir` by its name (`cli/groups.py`). `cli/sharing.py` does the work.
+"""
 
 from pathlib import Path
 from typing import Annotated
@@ -29,7 +33,10 @@ def share(
     from edgetrain.sdk.cloud.web_site import parse_site
 
     cloud = find_connection("local", data_dir, None)
+    # The web app's local URL is among the outputs of the deployed stacks.
     url = parse_site(read_outputs(cloud), cloud).url
+    # During the block, `shared` runs HTTPS servers that forward to the cloud and to the web app, and `address` is the
+    # URL for phones. `signals_interrupt` makes `kill` and a closed terminal act like Ctrl-C, so the servers are closed.
     with signals_interrupt(), shared(str(cloud.endpoint), url, host, console.note) as address:
         console.result(f"{address}/")
         console.note("Press Ctrl-C to stop sharing; the cloud keeps running.")

@@ -1,6 +1,11 @@
 """Download files to the disk, and cache the files that tickets name.
 
-The cache is by SHA-256, so a program that stays the same over many rounds is downloaded once.
+A ticket gives a device its work in a round. It names the program, the weights and other files, each as a `TaskFile`: a
+URL, a size and a SHA-256. `training.py` reads them through `KeptFiles`. That cache is by SHA-256, so a program that
+stays the same over many rounds is downloaded once. `releases.py` and `personalising.py` call `download_file` directly.
+
+`Disk` has the single steps of writing, renaming and removing a file. A download is written under its name plus the
+suffix `UNFINISHED`, and is renamed when its hash has been checked.
 """
 
 import hashlib
@@ -13,14 +18,14 @@ from edgetrain.common.pieces import pieces_of, sha256_of_file
 from edgetrain.contracts import TaskFile
 from edgetrain.errors import ApiUnavailable
 
-#: Yields the file at a URL, which has a size, from a byte on.
+#: Gets a file's URL, its whole size, and the byte at which to start. It yields the rest of the file in pieces.
 Download = Callable[[str, int, int], Iterable[bytes]]
 
 
 def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
     """Download a file to `path`, unless it is there already.
 
-    An interrupted download is continued, also by another process. Content with the wrong hash is removed.
+    An interrupted download is continued by the next call, also after a restart. Content with the wrong hash is removed.
 
     Raises:
         ApiUnavailable: the download has failed, or has other content. The error names the file by `name`.
@@ -31,9 +36,11 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
     unfinished = path.with_name(path.name + UNFINISHED)
     try:
         with unfinished.open("ab") as target:
+            # The file is opened for appending, so its position is the number of bytes from earlier attempts.
             start = target.tell()
             for piece in download(file.url, file.size, start):
                 disk.write(target, piece)
+                # An answer that is too long must not fill the disk. The check of the hash below refuses it.
                 if target.tell() > file.size:
                     break
             end = target.tell()
@@ -45,7 +52,8 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
     except OSError:
         disk.remove(unfinished)
         raise
-    # Nothing usable has arrived, so no empty file is left behind. `require_whole` then raises the error.
+    # If nothing usable has arrived, no empty file is left behind. `require_whole` raises for any download that has
+    # ended early. The bytes that it has brought stay for the next attempt.
     if file.size and not unfinished.stat().st_size:
         disk.remove(unfinished)
     require_whole(end, name, file.size, file.sha256)
@@ -57,7 +65,7 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
 
 
 class KeptFiles:
-    """The cached files in one folder."""
+    """The cached files in one folder, each named by its SHA-256."""
 
     def __init__(self, folder: Path, disk: Disk, download: Download) -> None:
         self._folder = folder
@@ -89,12 +97,13 @@ class KeptFiles:
         return pieces_of(self._fetch_file(file))
 
     def _fetch_file(self, file: TaskFile) -> Path:
+        """Download the file unless an intact copy is cached, and return its path."""
         path = self._folder / file.sha256
         download_file(self._disk, path, file, self._download, TASK_FILE)
         return path
 
     def find(self, sha256: str) -> bytes | None:
-        """Return the cached bytes with this SHA-256, or None."""
+        """Return the cached bytes with this SHA-256, or None if they are missing or damaged."""
         try:
             body = (self._folder / sha256).read_bytes()
         except FileNotFoundError:
@@ -102,7 +111,7 @@ class KeptFiles:
         return body if hashlib.sha256(body).hexdigest() == sha256 else None
 
     def sweep(self, keep: Iterable[TaskFile]) -> None:
-        """Remove all files except these, and what has arrived of them."""
+        """Remove all cached files except those in `keep`, whose unfinished downloads stay, too."""
         kept = {file.sha256 for file in keep}
         for path in self._folder.iterdir():
             if path.name.removesuffix(UNFINISHED) not in kept:

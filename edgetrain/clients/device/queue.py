@@ -1,7 +1,10 @@
 """Queue images on the device's disk until they can be sent to the API.
 
-Each is one file: a line of JSON with the detections, and then the image. The names begin with the time, so they sort by
-age. If there are too many, the oldest are dropped.
+A device that runs a detector selects some of its images as useful for training. `device.py` adds them here, and later
+reads, sends and removes them. So they outlast a restart or a time without a network.
+
+Each image is one file: a line of JSON with its `Sighting`, and then the image's bytes. The names begin with the time,
+so they sort by age. If there are too many, the oldest are dropped.
 """
 
 import json
@@ -26,10 +29,12 @@ class Sighting(Contract):
 
     id: Identifier
     task: Identifier
+    # The version of the task's model that has made the detections.
     version: int = Field(ge=1)
     objects: tuple[tuple[int, float, float, float, float], ...] = Field(
         description="Rows [class, xmin, ymin, xmax, ymax]; shares of the upright image."
     )
+    # The time by the device's clock, in ISO 8601.
     seen_at: str
 
     @classmethod
@@ -53,16 +58,20 @@ class Queue:
         size: int = limits.DEVICE_QUEUE_BYTES,
         clock: Callable[[], int] = time.time_ns,
     ) -> None:
-        """Keep at most `images` images with at most `size` bytes in total."""
+        """Keep at most `images` images with at most `size` bytes in total.
+
+        `disk` performs the writes and removals. `clock` returns the time in nanoseconds, for the files' names.
+        """
         self._folder = folder
         self._disk = disk
         self._most = images
         self._size = size
         self._clock = clock
         folder.mkdir(parents=True, exist_ok=True)
+        # Remove the partial files of writes that a crash or a power loss has interrupted.
         for left in folder.glob(f"*{UNFINISHED}"):
             disk.remove(left)
-        #: Number of dropped images.
+        #: The number of images that this object has dropped: for lack of room, or because they were damaged.
         self.dropped = 0
 
     def __len__(self) -> int:
@@ -71,6 +80,7 @@ class Queue:
     def add(self, sighting: Sighting, image: bytes) -> None:
         """Queue an image, and drop the oldest ones to make room. If the disk is still full, drop the new one."""
         body = sighting.model_dump_json().encode() + b"\n" + image
+        # The time is padded with zeros, so that the order of the names is that of the times.
         name = f"{self._clock():020d}-{sighting.id}{ENDING}"
         self._make_room(len(body))
         while True:
@@ -105,6 +115,7 @@ class Queue:
         self._disk.remove(path)
 
     def _make_room(self, size: int) -> None:
+        """Drop the oldest images until one more of `size` bytes fits within both limits, or none is left."""
         sizes = dict[Path, int]()
         for path in self._list_files():
             with suppress(FileNotFoundError):  # it was sent meanwhile
@@ -115,4 +126,5 @@ class Queue:
             self.dropped += 1
 
     def _list_files(self) -> list[Path]:
+        """Return the queued images' files, oldest first."""
         return sorted(self._folder.glob(f"*{ENDING}"))

@@ -2,6 +2,10 @@
 
 The sentence names the first invalid field, its value and what was expected. For an unknown field, it suggests the one
 that was probably meant. `kind` is the contract (the pydantic model) against which the input was checked.
+
+An *input* is the JSON that starts a run or a central training (`server/validation/inputs.py`). `tasks/` uses
+`sentence_of` for the settings in a task's file, too. A `path` has the names that lead to a nested field, such as
+`["privacy", "clip_norm"]`.
 """
 
 import difflib
@@ -22,7 +26,7 @@ from edgetrain.ids import ID_PATTERN
 SHOWN_CHARACTERS: Final = 60
 #: Description of `ID_PATTERN`.
 ID_CHARACTERS: Final = "1 to 64 of A-Z a-z 0-9 - _, not starting with - or _"
-#: Minimum similarity of two names for one to be treated as a typo of the other.
+#: Minimum similarity of two names (difflib's ratio, from 0 to 1) for one to be treated as a typo of the other.
 ALIKE: Final = 0.75
 #: The field of the input that the Step Functions console proposes: `{"Comment": "Insert your JSON here"}`.
 PLACEHOLDER: Final = "Comment"
@@ -31,11 +35,13 @@ PLACEHOLDER: Final = "Comment"
 def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
     """Describe the first invalid field, its value and what was expected. Misspelt fields come before missing ones."""
     problems = error.errors(include_url=False)
-    # False sorts first: the console's placeholder is reported last, and a missing field before it.
+    # A misspelt field is reported by pydantic as both unknown and missing, and the first explains more. False sorts
+    # first, so any other problem comes before a missing field, and the console's placeholder comes last.
     first = min(problems, key=lambda problem: (problem["loc"] == (PLACEHOLDER,), problem["type"] == "missing"))
     path = [str(name) for name in first["loc"]]
     field = ".".join(path)
     message = first["msg"].removeprefix("Value error, ")
+    # The problem concerns the input as a whole, as when a validator compares several fields.
     if not path:
         return message
     if first["type"] == "missing" and field == "task":
@@ -54,6 +60,7 @@ def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
         )
     if first.get("ctx", {}).get("pattern") == ID_PATTERN:
         return f"{field} is {short(first['input'])}: expected {ID_CHARACTERS}"
+    # A number that was given as text, such as "3", gets the hint to leave out the quotes.
     quoted = isinstance(first["input"], str) and number_of(first["input"]) is not None
     return (
         f"{field} is {short(first['input'])}: {message[:1].lower()}{message[1:]}{', without quotes' if quoted else ''}"
@@ -61,18 +68,18 @@ def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
 
 
 def expected_input(kind: type[Contract]) -> str:
-    """Return the end of a message, with a valid input."""
+    """Return the end of a message, which shows an example of a valid input."""
     return f"expected an input such as {json.dumps(sample_input(kind))}, whose data `edgetrain setup` imports"
 
 
 def short(value: Any) -> str:
-    """Return a value as it is shown in a message."""
+    """Return a value's `repr`, cut to `SHOWN_CHARACTERS`."""
     text = repr(value)
     return text if len(text) <= SHOWN_CHARACTERS else text[: SHOWN_CHARACTERS - 3] + "..."
 
 
 def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
-    """Refuse an unknown field, and list the valid ones."""
+    """Return the sentence for an unknown field, with the one that was probably meant, and the valid ones."""
     siblings = list(_fields(_contract_at(path[:-1], kind)))
     name = ".".join(path)
     # Look among the fields at the same place first, and then anywhere in the input.
@@ -86,7 +93,7 @@ def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
 
 
 def _contract_at(path: Sequence[str], kind: type[Contract]) -> type[Contract]:
-    """Return the contract of a field's value."""
+    """Return the contract of the object at a path; `kind` itself for an empty path."""
     for name in path:
         kind = _contract_of(_fields(kind)[name]) or kind
     return kind
@@ -98,7 +105,7 @@ def _fields(kind: type[Contract]) -> dict[str, FieldInfo]:
 
 
 def _contract_of(field: FieldInfo) -> type[Contract] | None:
-    """Return the contract of a field's value, if it is an object."""
+    """Return the contract of a field's value, also within a union such as `X | None`; None if it has none."""
     kinds = (field.annotation, *get_args(field.annotation))
     return next((kind for kind in kinds if isinstance(kind, type) and issubclass(kind, Contract)), None)
 
@@ -113,7 +120,11 @@ def _nested(kind: type[Contract], under: str = "") -> Iterator[str]:
 
 
 def _meant(name: str, fields: Iterable[str]) -> Iterator[str]:
-    """Return the fields that match a name by another spelling, initials, a prefix or a typo, the likeliest first."""
+    """Yield the fields that a typed name may stand for, the likeliest first. A field may occur several times.
+
+    The four rules are: the same letters (`learningRate`), the initials (`lr`), a prefix (`learn`), and a typo. Only the
+    last part of a field's dotted name is compared.
+    """
     typed = _letters(name)
     if len(typed) > SHOWN_CHARACTERS:  # no field is that long, and comparing thousands of letters takes seconds
         return
@@ -126,4 +137,5 @@ def _meant(name: str, fields: Iterable[str]) -> Iterator[str]:
 
 
 def _letters(name: str) -> str:
+    """Return a name's letters and digits, in lower case."""
     return re.sub(r"[\W_]", "", name.casefold())

@@ -2,6 +2,9 @@
 
 Edgetrain reads COCO, Pascal VOC and YOLO. The other formats are listed only so that an error can name the format that
 the user has, and say how to convert it.
+
+*Annotations* are the boxes and classes of the objects in images. `datasets/opening.py` calls `find_formats` to choose a
+reader for a folder. A reader that finds nothing of its own format builds its error with `refusal` or `other_format`.
 """
 
 import re
@@ -15,18 +18,24 @@ from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 
-#: Bytes that are read of a file, and files with the same extension that are read in each folder.
+#: The number of bytes that are read from the beginning of a file.
 LOOKED_AT: Final = 65_536
+#: The number of files with the same extension that are read in each folder.
 FILES: Final = 5
+#: The two remedies with which most messages end.
 CONVERT: Final = "convert them to COCO, Pascal VOC or YOLO format"
 EXPORT: Final = "export the annotations in COCO format"
 
 
 @dataclass(frozen=True)
 class Format:
-    """A format: the extensions of its files, a pattern in their beginning, and the text that names it with the remedy.
+    """A format of annotations, and how its files are recognised.
 
-    `hint` is a weaker pattern, which suffices in a file that is too long to be looked at whole.
+    Attributes:
+        endings: the extensions of its files, in lower case.
+        pattern: a regular expression that occurs in the beginning of such a file. An empty one matches any file.
+        text: the message that names the format and the remedy. `{coco}`, `{voc}` and `{yolo}` stand for options.
+        hint: a weaker pattern. It suffices in a file longer than `LOOKED_AT`, where `pattern` may only come later.
     """
 
     endings: tuple[str, ...]
@@ -35,13 +44,13 @@ class Format:
     hint: str | None = None
 
     def matches(self, beginning: str, *, is_whole: bool) -> bool:
-        """Return whether a file with this beginning has the format."""
+        """Return whether a file with this beginning has the format. `is_whole`: the file has nothing more."""
         patterns = [self.pattern] if is_whole or self.hint is None else [self.pattern, self.hint]
         return any(re.search(pattern, beginning, re.DOTALL) for pattern in patterns)
 
     @property
     def sentence(self) -> str:
-        """Return the text with the reader's words for its options."""
+        """Return `text` with its options spelled as this user would type them, in a command or in Python."""
         return self.text.format(**{name: option(name) for name in ("coco", "voc", "yolo")})
 
 
@@ -58,11 +67,11 @@ COCO: Final = Format(
 VOC: Final = Format(XML, r"<annotation[\s>]", "these are annotations in Pascal VOC format: use {voc} with their folder")
 YOLO: Final = Format(
     (*TEXT, ".yaml", ".yml", ".data"),
-    # A label line (a class and four fractions), or the key `names` of a description.
+    # A label line (a class and four fractions), or the key `names` of a description such as `data.yaml`.
     r"\A\s*\d+(?:[ \t]+[01]?[.,]\d+){4}|(?:\A|\n)names\s*[:=]",
     "these are annotations in YOLO format: use {yolo} with their folder",
 )
-#: The first format that matches is a file's.
+#: The order matters: a file has the first format that matches it.
 FORMATS: Final = (
     COCO,
     Format(JSON, '"_via_', "this is a project of VIA: export its annotations in COCO format"),
@@ -87,6 +96,7 @@ FORMATS: Final = (
     Format(TEXT, r"(?i)\A\S+\.(?:jpe?g|png)(?: \d+(?:,\d+){4})+", f"these are annotations of Keras YOLO: {CONVERT}"),
     YOLO,
 )
+#: It is recognised like the others, but is not in `FORMATS`, because an archive need not contain annotations.
 ARCHIVE: Final = Format((".zip", ".tar", ".gz", ".tgz", ".7z", ".rar"), "", "this is an archive: unpack it first")
 
 
@@ -110,8 +120,9 @@ def format_of_file(file: Path) -> Format | None:
 
 
 def find_formats(path: Path) -> dict[Format, Path]:
-    """Return the formats of a file or below a folder, each with its first file."""
+    """Return the formats that occur in a file or below a folder, each with the first file that has it."""
     found: dict[Format, Path] = {}
+    # How many files were read, by folder and extension.
     seen = Counter[tuple[Path, str]]()
     for file in files_below(path) if path.is_dir() else [path]:
         if seen[file.parent, file.suffix] >= FILES:
@@ -135,8 +146,9 @@ def _labels_no_objects(file: Path) -> bool:
 
 
 def other_format(path: Path, expected: Format | None = None) -> str | None:
-    """Return a sentence about a file or folder that has another format than the expected one."""
+    """Return a sentence that names a file at or below `path` in a format other than `expected`; None if none is."""
     others = {known: file for known, file in find_formats(path).items() if known is not expected}
+    # If there are several, one that Edgetrain reads is preferred, because it needs no conversion.
     known = next((known for known in (COCO, VOC, YOLO, *FORMATS, ARCHIVE) if known in others), None)
     return None if known is None else f"{others[known]}: {known.sentence}"
 
@@ -144,6 +156,6 @@ def other_format(path: Path, expected: Format | None = None) -> str | None:
 def refusal(path: Path, expected: Format, lack: str) -> DataFileInvalid:
     """Return the error for a file or folder without the expected format.
 
-    It names the actual format, or else what is lacking.
+    It names the actual format. If none is recognised, the message is the path followed by `lack`, such as "has no ...".
     """
     return DataFileInvalid(other_format(path, expected) or f"{path} {lack}")
