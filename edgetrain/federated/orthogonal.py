@@ -6,8 +6,12 @@ with one column for each output channel. From X, divided by its Frobenius norm, 
 
     A = X X^T,   X <- a X + (b A + c A A) X
 
-A few directions make up most of a gradient.
-The result has the others with equal strength, so a network needs fewer steps.
+A few directions make up most of a gradient. The result gives the other directions about the same strength, so a network
+needs fewer steps.
+
+The strategy FedMuon (`strategies/fedmuon.py`) calls `orthogonalise_momentum` on the server, where a recomputed round
+must give the same bits. Central training (`training_jobs/optimizer.py`) does the iterations in TensorFlow, and takes
+only the constants and `get_matrix_shape` from here.
 """
 
 from collections.abc import Sequence
@@ -26,15 +30,16 @@ ITERATIONS: Final = 4
 STEP_SIZE: Final = 0.3
 #: A matrix with fewer rows or columns is left to Adam, like biases and depthwise kernels.
 MIN_SIDE: Final = 16
-#: The factors of a product are multiples of 1 / GRID, and their rows have norms below 4.
-#: So float64 has every partial sum exactly, in whichever order a library adds.
+#: The factors of a matrix product are multiples of 1 / GRID, and their rows have norms below 4. Every partial sum is
+#: then a multiple of 2^-48 below 2^4, which float64 has exactly, in whichever order a library adds.
 GRID: Final = 2.0**24
-#: The grid for the norm, whose squares are added as integers.
+#: For the Frobenius norm, the entries are rounded up to multiples of 1 / NORM_GRID, and squared as integers.
 NORM_GRID: Final = 2.0**16
 
 
 def get_matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
     """Return the rows and columns of a weight that Muon trains, or None for one that Adam trains."""
+    # The last axis has the output channels, and all other axes together make the rows.
     sides = (prod(shape[:-1]), shape[-1]) if shape else (1, 1)
     return sides if min(sides) >= MIN_SIDE else None
 
@@ -42,7 +47,7 @@ def get_matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
 def orthogonalise_momentum(momentum: Float64) -> Float64:
     """Return Muon's step at the learning rate 1, by Newton-Schulz iterations on `momentum`.
 
-    Every machine gets the same bits.
+    Both are matrices of the shape that `get_matrix_shape` gives. Every machine gets the same bits.
     """
     # With the shorter side first, X X^T is the smaller of the two possible products.
     if len(momentum) > momentum.shape[1]:
@@ -50,6 +55,7 @@ def orthogonalise_momentum(momentum: Float64) -> Float64:
     highest = float(np.abs(momentum).max())
     if not highest:
         return np.zeros(momentum.shape)
+    # All entries are now within -1 and 1, so the integers below cannot overflow.
     x = momentum / highest
     # Divide by the Frobenius norm. Its squares are added as integers, so that their order does not matter.
     whole = np.ceil(np.abs(x) * NORM_GRID).astype(np.int64)

@@ -2,7 +2,16 @@
 
 That takes two steps. A file, a request's body or JSON is first read into one of the forms of `Inputs`, such as a table
 or a list of images. `encode` then converts it exactly as training did, and yields `EncodedInputs`. The base class takes
-arrays, and a subclass adds its own kind of input. All methods raise `InputInvalid`.
+arrays, and a subclass adds its own kind of input. All methods raise `InputInvalid` for bad input.
+
+The subclasses are in `images/encode.py`, `tables/encode.py` and, for logs and sound, `models/inference/recordings.py`.
+`open_encoder` chooses one for a model. `models/inference/reading.py` and `sdk/models/inputs.py` read arrays and JSON
+themselves, and call the encoder's methods for everything else. An argument whose name begins with `_` is used only by
+subclasses.
+
+A *predictor* runs a published model. A *recording* is a log or a sound, which is cut into *windows*, each of which is
+one example. An *instance* is one element of the list in a request's JSON. An `origin` has an input's name for messages,
+and the caller's options for reading it.
 """
 
 import base64
@@ -58,7 +67,7 @@ class EncodedInputs:
         table: The table that they came from, if any.
         spans: For windows: where each starts and ends in its recording.
         instances: For windows of several recordings: the position of each one's recording in the input.
-        files: The name of the one file of all examples, or of each example's file.
+        files: One name if all examples come from the same file, or else one for each example. It may be empty.
     """
 
     x: Array | LazyExamples
@@ -77,7 +86,10 @@ class EncodedInputs:
         return tuple(self.table.lines.tolist()) if self.table is not None and self.table.unit == "line" else None
 
     def name_row(self, at: int) -> str:
-        """Return how a message refers to the example at an index: by its line or row in the table, or by that index."""
+        """Return how a message refers to the example at an index.
+
+        A window is named by its start, a table's row by its number, and any other example by its file or its index.
+        """
         # With one file for all examples, the remainder is always 0.
         file = self.files[at % len(self.files)] if self.files else None
         if self.instances and file is None:
@@ -93,7 +105,10 @@ class EncodedInputs:
 
 @dataclass(frozen=True)
 class Recording:
-    """A file, its bytes, its rows, or a file for each sensor, which give any number of examples."""
+    """One log or sound, which gives any number of windows.
+
+    Its `content` is a file, the bytes of one, a log's rows, or a file for each sensor by the sensor's name.
+    """
 
     content: Path | bytes | Table | Mapping[str, Path]
     origin: InputOrigin
@@ -117,11 +132,13 @@ class TableFile:
     origin: InputOrigin
 
     def __len__(self) -> int:
+        # The number of rows is not known yet. With 0, `encode` would refuse the table as empty.
         return 1
 
 
+#: The forms that an input can have between reading and `encode`. An `ImageLike` is a file, its bytes, or pixels.
 Inputs = Table | TableFile | Array | Sequence[ImageLike] | Recordings | EncodedInputs
-#: An input after the name of its file.
+#: The name of a file, and the input that was read from it.
 NamedInputs = tuple[str, Inputs]
 
 
@@ -139,7 +156,10 @@ class InputEncoder:
         self.kind = find_served_kind(interface)
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
-        """Return those of a folder's files that the model takes, by format, with the preferred one first."""
+        """Return those of a folder's files that the model takes, in one list for each format.
+
+        The caller uses the first list that is not empty.
+        """
         return [select_endings(files, *ARRAY_ENDINGS), select_endings(files, *JSON_ENDINGS)]
 
     def read_file(self, path: Path, _origin: InputOrigin, /) -> Inputs:
@@ -151,9 +171,9 @@ class InputEncoder:
         return self.read_file(path, origin)
 
     def join_files(self, read: Sequence[NamedInputs], _remarks: Remarks, /) -> Sequence[NamedInputs]:
-        """Return the inputs of several files, with those that belong together as one.
+        """Return the inputs of several files, after joining those that belong together, such as the sensors of one log.
 
-        The remarks get those that are left out.
+        A subclass lists in the remarks the files that it leaves out. This class changes nothing.
         """
         return read
 
@@ -162,30 +182,36 @@ class InputEncoder:
         raise make_wrong_input_error(self.interface, "a table" if media_type == CSV else media_type)
 
     def read_bytes(self, bodies: Sequence[bytes], /) -> Inputs:
-        """Return the input in the bytes of files that the caller trusts."""
+        """Return the input in the bytes of files that the caller trusts. This class takes them for images."""
         return [*map(TrustedImage, bodies)]
 
     def parse_objects(self, _instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
-        """Return the input in objects of JSON. Messages call their list `where`, and count `unit`s from `first`."""
+        """Return the input in a JSON list whose instances are objects, such as rows or encoded images.
+
+        Messages name an instance as `{where}, {unit} {number}`, and the numbers begin with `first`.
+        """
         raise InputInvalid(
             f"{where}, {unit} {first} has something that is not a number: "
             f"expected {describe_expected_instance(self.interface)}"
         )
 
     def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
-        """Return an input from JSON or from memory with the caller's options for reading it."""
+        """Apply the caller's options for reading a table to an input that came from JSON or from memory."""
         if origin.reading is None or not isinstance(inputs, Table):
             return inputs
         return origin.reading.apply_to_typed_rows(inputs)
 
     def limit_request(self, inputs: Inputs, /) -> Inputs:
-        """Return a request's input, or refuse it if it would cause more work than its size shows."""
+        """Return a request's input, or refuse it if it would cause more work than its size shows.
+
+        For example, a small compressed image may have very many pixels. Arrays need no such check.
+        """
         return inputs
 
     def encode(self, inputs: Inputs, words: Words) -> Iterator[EncodedInputs]:
         """Check an input, and yield it as training encoded it, in batches that are not empty.
 
-        `words` spells options in messages.
+        `words` spells an option's name as this caller would type it, for messages.
         """
         if not len(inputs):
             where = inputs.where if isinstance(inputs, Table) else UNNAMED_INPUT
@@ -194,6 +220,7 @@ class InputEncoder:
             return iter([inputs])
         if not isinstance(inputs, np.ndarray):
             return self.encode_raw(inputs, words)
+        # Floats, signed and unsigned integers, and booleans.
         if inputs.dtype.kind not in "fiub":
             raise InputInvalid(f"the array has the type {inputs.dtype}: expected numbers")
         with as_input_invalid():
@@ -202,7 +229,7 @@ class InputEncoder:
         return iter([EncodedInputs(x.round().astype(np.uint8) if self.interface.kind == "detection" else x)])
 
     def encode_raw(self, inputs: Inputs, _words: Words, /) -> Iterator[EncodedInputs]:
-        """Encode an input that is not an array."""
+        """Encode an input that is not an array. Subclasses do so for their own kind; this class refuses it."""
         nouns: dict[type, str] = {Table: "a table", Recordings: "recordings"}
         raise make_wrong_input_error(self.interface, nouns.get(type(inputs), "images"))
 
@@ -213,7 +240,10 @@ def select_endings(files: Sequence[Path], *endings: str) -> list[Path]:
 
 
 def decode_base64_file(interface: ModelInterface, instance: Any, row: str) -> bytes:
-    """Return the bytes in `{"data": "<base64>"}`, which may be a data URL or lack padding, or raise `InputInvalid`."""
+    """Return the bytes of an instance `{"data": "<base64>"}`, or raise `InputInvalid`.
+
+    The text may be a data URL, or lack its padding. `row` names the instance in messages.
+    """
     if not isinstance(instance, Mapping) or set(instance) != {"data"} or not isinstance(instance["data"], str):
         raise InputInvalid(f"{row} is something else: expected {describe_expected_instance(interface)}")
     # Drop the prefix of a data URL, all white space and any padding. The padding is then restored to a multiple of

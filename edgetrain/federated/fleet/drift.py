@@ -7,6 +7,14 @@ Each *source*, a device or the endpoint, counts histograms of its input and answ
   (`steps.py`).
 - A *change* is only shown, because nearly every real day differs somehow. Devices differ from each other, and so from
   the version's *reference*. A change is therefore measured from a source's own first days, its *baseline*.
+
+Devices (`clients/device/watching.py`) and the function WatchFleet (through `watches.py`) call `advance_watch`, and
+WatchFleet calls `judge_fleet`. Nothing here reads or stores anything, and the callers decide when a day ends.
+
+`Counts` are the histograms of a number of answers. The *reference* has those of the version's test or training
+examples. A histogram's `subject` says what it counts: the answer, its confidence, a table's `column`, a column's `gaps`
+(empty cells), or a *summary* of other `input`, such as an image's brightness. The *distance* between two histograms is
+about the share of values that have moved. `contracts/drift.py` has all records.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -30,13 +38,20 @@ from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, list_differences, list_grids, select_subjects
 from edgetrain.federated.fleet.steps import extend_history, find_step_fault
 
-#: A number with this share of the reference in one bin, such as rain, may stand still for any time,
-#: and then be high for days.
+#: A column or summary is *resting* if one bin has this share of its reference, as for rainfall. It may stand still for
+#: any time, and then be high for days. So it is never reported as stuck, and as outside only if it is far outside.
 RESTING_SHARE: Final = 0.8
 
 
 class FleetDrift(NamedTuple):
-    """The judgement of all sources together, and the ones that have changed."""
+    """The judgement of all sources of one version together.
+
+    Attributes:
+        drift: the judgement of their last days together.
+        scope: what has changed: nothing, only single sources (`devices`), or the whole `fleet`.
+        changed: the sources that have changed or have a fault.
+        is_alarming: whether any source has a fault.
+    """
 
     drift: Drift
     scope: Literal["none", "devices", "fleet"]
@@ -45,7 +60,10 @@ class FleetDrift(NamedTuple):
 
 
 def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None, *, ends_day: bool) -> Watch:
-    """Add counts to a source's day, and judge the day if it ends. A day with too few answers continues."""
+    """Return a source's watch with the `counts` added to its current day. With `ends_day`, that day is judged.
+
+    A day with too few answers continues in spite of `ends_day`. The judgement is the result's `drift`.
+    """
     today = watch.today
     if counts is not None:
         today = add_counts(today, select_subjects(counts, "answer", "confidence", "gaps", *INPUT_SUBJECTS))
@@ -56,7 +74,8 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
     if watch.last_day and watch.drift and not has_changed(watch.drift) and watch.baseline_days < limits.BASELINE_DAYS:
         fields |= {"baseline": add_counts(watch.baseline, watch.last_day), "baseline_days": watch.baseline_days + 1}
     ended = watch.model_copy(update=fields)
-    # The day has ended. The rest extends each number's history of steps, and looks for faults and for changes.
+    # The day has ended. The rest extends each number's history of steps, and looks for faults and for changes. A *step*
+    # is a number's difference from one example to the next, whose size shows a stuck sensor or a changed unit.
     judged = _drop_silence(today)
     histories = {
         histogram.name: extend_history(
@@ -71,7 +90,8 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
         for histogram in known
         if max(histogram.bins.values(), default=0) >= RESTING_SHARE * histogram.total
     }
-    # For accepted and resting columns, only values far outside the training data are a fault.
+    # For resting columns, and for those whose new range an operator has accepted, only values far outside the training
+    # data are a fault.
     outside = list_outside(judged, reference, ended.baseline, {*watch.accepted, *resting})
     drift = _judge_days([ended], reference)
     if faults := _list_faults(outside, histories, resting):
@@ -85,7 +105,10 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
 def find_outside(
     counts: Counts, reference: Counts | None = None, baseline: Counts | None = None
 ) -> HistogramDifference | None:
-    """Return the first column or summary with so many far values that it is judged before its day ends, if any."""
+    """Return the first column or summary that has many values far outside its known range, or None.
+
+    Devices and the endpoint ask this during a day. They then end that day early, so that the fault is reported at once.
+    """
     return next(iter(list_outside(_drop_silence(counts), reference, baseline, only_far=True)), None)
 
 
@@ -95,9 +118,12 @@ def has_changed(drift: Drift) -> bool:
 
 
 def judge_fleet(watches: Mapping[str, Watch], reference: Counts | None) -> FleetDrift:
-    """Judge the last days of one version's sources. A fault of any source is alarming.
+    """Judge the last days of one version's sources together. `watches` has each source's watch by its name.
 
-    The fleet has changed if most sources have, or if the others have together. It has a fault if most have one.
+    The fleet has changed if more than half of the sources have. It has also changed if all sources together show a
+    change, and the unchanged ones together do, too, as with a small shift everywhere.
+
+    A fault of any source is alarming. The fleet's own state is a fault only if more than half of the sources have one.
     """
     judged = {source: watch.drift for source, watch in watches.items() if watch.drift is not None}
     changed = tuple(source for source, drift in judged.items() if has_changed(drift))
@@ -125,9 +151,9 @@ def measure_change(drift: Drift) -> float:
 
 
 def _drop_silence(day: Counts) -> Counts:
-    """Return a day without its loudness, if most of it was silent.
+    """Return a day without its histogram of loudness if at least half of it was silent, and otherwise unchanged.
 
-    Training data have little silence, but it is no fault.
+    Training data have little silence, so a silent day would seem to be outside them, although nothing is wrong.
     """
     # `NONE` is the answer for input in which the model has found nothing, here no sound.
     silent = sum(one.categories.get(NONE, 0) for one in day.histograms if one.subject == "answer")
@@ -149,11 +175,15 @@ def _list_faults(
 
 
 def _judge_days(watches: Sequence[Watch], reference: Counts | None) -> Drift:
-    """Compare the sources' last days together with their baselines, and with the reference."""
+    """Compare the sources' last days together with their baselines, and with the reference. It finds no faults.
+
+    The state is `changed` if the days are far from the baselines, or else `differs` if they are far from the reference.
+    Otherwise it is `steady`, or `learning` while no source has a baseline.
+    """
     days = [watch.last_day for watch in watches if watch.last_day]
     pairs = [(watch.last_day, watch.baseline) for watch in watches if watch.last_day and watch.baseline]
+    # The mean of enough sources varies less than one source, so it has a lower threshold.
     threshold = limits.DRIFT_OF_FLEET if len(pairs) >= limits.MIN_FLEET_SOURCES else limits.DRIFT_OF_SOURCE
-    # The mean of enough sources varies less than one source, so it has the lower threshold above.
     from_baseline = _find_cause(pairs, threshold)
     from_reference = None
     if reference is not None and days:
@@ -171,6 +201,7 @@ def _pool_days(days: Sequence[Counts], reference: Counts) -> Counts:
     """Return the sum of several sources' days, in those histograms that have the reference's bins."""
     if len(days) == 1:
         return days[0]
+    # A grid is a histogram's centre and scale, which define its bins. Only histograms with equal grids can be added.
     grids = list_grids(reference)
 
     def select_comparable(day: Counts) -> Counts:
@@ -182,9 +213,9 @@ def _pool_days(days: Sequence[Counts], reference: Counts) -> Counts:
 
 
 def _find_cause(pairs: Iterable[tuple[Counts, Counts]], threshold: float) -> HistogramDifference | None:
-    """Return the largest difference.
+    """Return the histogram that differs most within the `pairs` of (current counts, usual counts), or None.
 
-    A column that reaches the threshold comes first, because it explains the answers.
+    A column that reaches the threshold is preferred, even if the answers differ more, because it explains them.
     """
     differences = list_differences(pairs)
     columns = [

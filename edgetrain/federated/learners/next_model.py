@@ -1,4 +1,9 @@
-"""Compute a learner's next global model from a round's partial sums. CloseRound and `verify` share it."""
+"""Compute a learner's next global model from a round's partial sums.
+
+A *learner*, such as boosted trees, needs only sums over the examples. Each client's update is a vector of
+`learner.sums` integers, and AggregateTile has added the updates of each tile into a *partial sum*. CloseRound calls
+`make_learned_model` with these, and the verification of a run calls it again, to recompute the same model.
+"""
 
 from collections.abc import Callable, Sequence
 
@@ -24,11 +29,12 @@ def make_learned_model(
 
     Args:
         run: the run's record.
-        spec: the task, which has a learner.
+        spec: the task's `task.json`, which names its learner.
         round_number: the round, from 1.
-        partials: the partial sum of each tile, without masks.
+        partials: the partial sum of each tile, after any masks of secure aggregation have been removed.
         base: the file of the current global model.
-        record_counts: receives the histograms of the round's examples, if the sums show them.
+        record_counts: receives the histograms of the columns of the round's examples, if the sums show them. They can
+            become the reference against which drift is measured.
     """
     learner = create_learner(spec)
     total = np.zeros(learner.sums, np.int64)
@@ -37,6 +43,7 @@ def make_learned_model(
         # A partial sum's file is only its int64 numbers, little-endian, so it is read into the array's bytes.
         partial.read_into(0, addend.data.cast("B"))
         total += addend
+    # `min_group` is the fewest examples on which a threshold may be based. Runs of earlier versions have none.
     step = Step(round_number, run.input.seed, run.min_group or 1)
     model = weights.read_tensors(base)
     if record_counts is not None and (counts := learner.count_columns(model, total, step)) is not None:

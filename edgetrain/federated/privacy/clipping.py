@@ -1,8 +1,13 @@
 """Clipping of updates in private rounds: an update is scaled down to a norm, which may adapt to the clients.
 
-Adaptive: Andrew, Thakkar, McMahan, Ramaswamy: "Differentially Private Learning with Adaptive Clipping" (NeurIPS 2021),
-algorithm 1 with its settings. The norm C moves towards the median of the updates' norms.
-With b of n clients below C, and m expected clients:
+Clipping bounds what one client adds to the sum, so that noise can hide it. Clients call `clip` through
+`private_sums.py`, and AggregateTile calls `count_unclipped`. `server/rounds/private_round.py` calls `compute_sum_noise`
+and `adapt_clip_norm`. `settings` are the run's, and `privacy` has the values that were fixed for one round. A *noise
+multiplier* is the noise's standard deviation divided by the sensitivity, which is the most that one client can change.
+
+The adaptive norm follows Andrew, Thakkar, McMahan, Ramaswamy: "Differentially Private Learning with Adaptive Clipping"
+(NeurIPS 2021), algorithm 1 with its settings. The norm C moves towards the median of the updates' norms.
+With b of n clients below C, m expected clients, and the standard deviation t of the count's noise:
 
     C <- C exp(-0.2 (s - 0.5)),   s = 0.5 + (b - n / 2 + N(0, t^2)) / m
 
@@ -34,12 +39,13 @@ LEARNING_RATE = 0.2
 #: Bounds of the norm, whatever the noise.
 MIN_CLIP_NORM = 1e-4
 MAX_CLIP_NORM = 1e4
-#: An update that is too long is scaled to slightly less than the norm, so that rounding does not exceed it.
-#: One below both was not scaled.
+#: An update that is too long is scaled to this fraction of the norm, so that rounding does not take it above the norm.
 CLIPPED_FRACTION: Final = 1 - 2.0**-20
+#: An update below this smaller fraction cannot have been scaled. So the server counts unclipped updates by their norms.
 UNCLIPPED_FRACTION: Final = 1 - 2.0**-16
-#: Counts are integers in this fraction of a client, so that their noise is fine enough.
+#: The count's noise is an integer, so the count is kept in units of 1 / COUNT_STEPS clients to make that fine enough.
 COUNT_STEPS: Final = 2**20
+#: Decimal arithmetic with 50 digits, for an exponential function that is the same on every machine.
 EXACT: Final = Context(prec=50)
 
 
@@ -60,7 +66,7 @@ def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dic
 
 
 def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float]) -> int | None:
-    """Return how many updates were below the clip norm, or None if the run does not need the number."""
+    """Return how many of the updates' `norms` are below the round's clip norm; None unless that is adaptive."""
     if cohort.privacy is None or run_input.privacy is None or run_input.privacy.clip_norm != ADAPTIVE:
         return None
     return sum(norm < UNCLIPPED_FRACTION * cohort.privacy.clip_norm for norm in norms)
@@ -69,7 +75,7 @@ def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float
 def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
     """Return the noise multiplier for the sum of the updates.
 
-    It is larger than the round's if an adaptive clip norm takes a part.
+    With an adaptive clip norm it is larger than the round's, because the count uses a part of the privacy budget.
 
     `earlier` means that an earlier version of Edgetrain began the run.
     """
@@ -90,13 +96,16 @@ def adapt_clip_norm(
     *,
     earlier: bool = False,
 ) -> float:
-    """Return the clip norm of the next round, from the number of this round's updates that were below its norm.
+    """Return the clip norm of the next round. One that is not adaptive is returned unchanged.
 
-    The number gets noise from `seed`. A clip norm that is not adaptive is returned unchanged.
+    `unclipped` and `clients` are the b and n of the formula above: of the round's accepted updates, those below its
+    norm, and all. The count's noise is drawn from the secret `seed`. For `earlier`, see `compute_sum_noise`.
     """
     if settings.clip_norm != ADAPTIVE:
         return privacy.clip_norm
-    steps = (2 * unclipped - clients) * COUNT_STEPS  # twice the count, in which a client has 1 or -1
+    # This is 2 (b - n / 2), which is whole: each client adds 1 or -1. So the noise is doubled, too, and `share` halves
+    # both again.
+    steps = (2 * unclipped - clients) * COUNT_STEPS
     steps += int(discrete_gaussian(seed, 0, 1, 2 * _choose_count_noise(privacy, earlier=earlier) * COUNT_STEPS)[0])
     share = TARGET_QUANTILE + steps / (2 * COUNT_STEPS * privacy.expected_clients)
     # Decimals are rounded identically on every machine; math.exp is not.
@@ -107,6 +116,7 @@ def adapt_clip_norm(
 def _choose_count_noise(privacy: RoundPrivacy, *, earlier: bool) -> float:
     """Return t, the deviation of the count's noise: the paper's twentieth of the expected clients, or more.
 
-    It is at least twice the round's noise multiplier z, because the sum's (z^-2 - t^-2)^(-1/2) needs t > z.
+    It is at least twice the round's noise multiplier z, because the sum's (z^-2 - t^-2)^(-1/2) needs t > z. In an
+    `earlier` run, 2 t takes the place of t in that formula, so t only has to reach z.
     """
     return max(privacy.expected_clients / 20, privacy.noise_multiplier * (1 if earlier else 2))

@@ -1,14 +1,20 @@
 """Account for DP-SGD: the epsilon of one example, and the noise multiplier for an epsilon.
 
-This module needs only the standard library.
+DP-SGD protects single examples: in each step, a client samples its examples, clips each one's gradient, and adds noise
+to their sum. An `ExamplePrivacy` describes a kind of step by its sampling rate and its *noise multiplier*, which is the
+noise's standard deviation divided by the clip norm. A *release* is such a kind with a number of steps. An *accountant*
+turns releases and a delta into an epsilon. A *ledger* is the account that a site's or device's owner keeps of all runs.
+
+The server uses this module to choose a run's noise and to state its epsilon, and sites and devices to enforce their
+budgets. It needs only the standard library.
 
 - Neighbouring relation: a client's training set with one example added or removed.
 - Sensitivity: the clip norm, in L2, of a step's sum of gradients (`edgetrain.models.runtime.private_steps`).
 - Sampling: Poisson, in secret, anew for each step.
 - Accountant: a run's steps are fixed beforehand, so its models get the tight epsilon (`fourier_accountant`).
-  An owner's ledger charges runs that were chosen after earlier results. It is a Renyi filter,
-  which is known to hold for those (Feldman, Zrnic: "Individual Privacy Accounting via a Renyi Filter", 2021),
-  and converts to epsilon as in Canonne, Kamath, Steinke (2020), proposition 12.
+  A ledger also charges runs whose settings were chosen after seeing earlier results. So it adds up Renyi divergences
+  (RDP), which is known to be valid in that case (Feldman, Zrnic: "Individual Privacy Accounting via a Renyi Filter",
+  2021). It converts them to epsilon as in Canonne, Kamath, Steinke (2020), proposition 12.
 - Test: `tests/unit/federated/test_example_accounting.py`, against both accountants of dp-accounting.
 """
 
@@ -25,15 +31,17 @@ from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
 
 #: Kinds of steps, each with their number.
 Releases = Iterable[tuple[ExamplePrivacy, int]]
+#: Gets releases and delta, and returns epsilon.
 Accountant = Callable[[Releases, float], float]
+#: The orders at which the Renyi divergence is computed. Each gives a valid epsilon, and the lowest epsilon is taken.
 RDP_ORDERS: Final = (*(1 + n / 8 for n in range(1, 40)), *range(6, 64), 80, 96, 128, 192, 256, 512, 1024)
 #: Relative precision of the search for a noise multiplier.
 PRECISION: Final = 1.001
 #: Divergences that differ by this fraction count as equal, as those of a rate and of the same rate in float32 do.
 ROUNDING: Final = 1e-6
-#: Far below any delta in use.
+#: A delta far below any in use, for `is_dominated`.
 MIN_DELTA: Final = 1e-30
-#: The tight accountant needs at most this factor less noise than the Renyi accountant, as far as the search goes.
+#: The search with the tight accountant goes down only to the Renyi accountant's noise divided by this factor.
 MAX_GAIN: Final = 1.5
 
 
@@ -61,8 +69,10 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
     releases = [*releases]
     bound = compute_rdp_epsilon(releases, delta)
     steps = _count_steps(releases)
+    # An epsilon of 0 cannot be lowered, and a huge one is not worth the time.
     if not 0 < bound <= MAX_USEFUL_EPSILON:
         return bound
+    # Without sampling, the steps add up to one Gaussian mechanism, whose epsilon is known exactly.
     if all(rate == 1 for _, rate in steps):
         return min(bound, compute_gaussian_epsilon(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
     # The Fourier accountant gets the order that has given the Renyi bound, and integrates there.
@@ -88,6 +98,7 @@ def calibrate_example_noise(
     earlier = [*earlier]
 
     def is_enough(accountant: Accountant, noise: float) -> bool:
+        # `model_construct` skips validation. Epsilon does not depend on the clip norm.
         step = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=noise, sampling_rate=sampling_rate)
         return accountant([*earlier, (step, steps)], delta) <= epsilon
 
@@ -104,14 +115,18 @@ def calibrate_example_noise(
     if not is_tight:
         return noise
     smaller = bisect(compute_tight_epsilon, max(MIN_EXAMPLE_NOISE, noise / MAX_GAIN), noise)
+    # The smaller noise is checked once more. If it fails, the Renyi accountant's noise is valid in any case.
     return smaller if smaller < noise and is_enough(compute_tight_epsilon, smaller) else noise
 
 
 def is_dominated(releases: Releases, allowed: Releases) -> bool:
     """Return whether these releases cost no more privacy than the `allowed` ones, whatever is charged later.
 
-    Their Renyi divergences are compared at each order that can count. Further releases and a larger delta only lower
-    the best order, so those above the best one for `MIN_DELTA` never count.
+    `models/runtime/trainers/dp_sgd.py` checks with this the steps that a task's own trainer declares.
+
+    The Renyi divergences are compared at each order that can ever be the *best* one, which gives the lowest epsilon.
+    Further releases and a larger delta only lower the best order, so orders above the best one for `MIN_DELTA` are
+    left out.
     """
     steps = _count_steps(releases)
     allowed_steps = _count_steps(allowed)
@@ -153,6 +168,7 @@ def _compose_rdp(steps: StepCounts) -> list[float]:
 @lru_cache(maxsize=256)
 def _compute_rdp(noise: float, rate: float) -> tuple[float, ...]:
     """Return one step's Renyi divergence for each of `RDP_ORDERS`."""
+    # The closed form for a Gaussian mechanism without sampling.
     if rate == 1:
         return tuple(order / (2 * noise**2) for order in RDP_ORDERS)
     return tuple(max(0.0, compute_log_moment(noise, rate, order).real) / (order - 1) for order in RDP_ORDERS)

@@ -1,4 +1,12 @@
-"""Read images of any size from their owners: phones and cameras take larger ones than the API accepts."""
+"""Read images of any size from their owners: phones and cameras take larger ones than the API accepts.
+
+An *owner's* image is a local file, such as one of a data set that is imported, or from a device's camera. It has higher
+limits than an image in a request. An import calls `read_header` to learn an image's size, and `scale` if it is too
+large. A device calls `scale` before it keeps or sends an image.
+
+An image's *essence* is its file with only the parts that are needed to decode it. `own_essence` extracts it, and checks
+an owner's limits. `body` is always the bytes of a file.
+"""
 
 from dataclasses import dataclass
 
@@ -46,7 +54,8 @@ def read_header(body: bytes) -> Header:
         PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
     """
     image = own_essence(body)
-    # `essence` accepts a JPEG without its final marker, and nothing is decoded here that would notice the truncation.
+    # `own_essence` accepts a JPEG without its final marker, and nothing is decoded here that would notice the
+    # truncation.
     if image.media_type == JPEG and not image.body.endswith(bytes((0xFF, END_OF_IMAGE))):
         raise damaged("it ends too early")
     is_large = len(body) > limits.IMAGE_BYTES or max(image.width, image.height) > limits.IMAGE_SIDE
@@ -59,9 +68,10 @@ def scale(body: bytes) -> bytes:
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.
     """
-    # Formats other than JPEG and PNG are decoded whole. An empty body goes on to `own_essence`, which refuses it as
-    # empty.
+    # `media_type` is None for formats other than JPEG and PNG, which are decoded whole and then resized. An empty body
+    # goes on to `own_essence`, which refuses it as empty.
     if body and media_type(body) is None:
         image = Image.fromarray(read_rgb(OwnImage(body)))
         return to_jpeg(image.resize(fitting(image.size, limits.DETECTION_SIDE), Image.Resampling.BILINEAR))
+    # This decodes a large JPEG at a reduced size, and does not compress a small one again if it needs no change.
     return shrink_parts(own_essence(body)).body

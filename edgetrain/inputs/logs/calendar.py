@@ -1,7 +1,13 @@
 """Read the local times and the seasons from a forecast's dates, and sort its rows by them.
 
 A *local time* is what the clock on the wall showed, in seconds since the year 2000. A forecast learns the hour and the
-weekday from it, and not from UTC. For `alone`, see `rows.py`.
+weekday from it, and not from UTC. A row's *season* is its position in the week or in the year, which the model gets as
+one more input, the calendar's *channel*.
+
+`rows.py` calls these functions while it parses a *log*, a table of readings over time. `place` is the position of the
+log's column of times, and `Notation` is how that column is written. `settings` are the task's: `settings.steps` is
+"days" or "months" if the forecast counts in those, and `settings.zones` are the time zones of its training logs.
+`alone` is True for a stream, in which each cell is read without help from the other cells of its column.
 """
 
 from dataclasses import replace
@@ -22,15 +28,17 @@ from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.table import Table
 
 HOUR: Final = SECONDS["h"]
-#: The Unix time at which local times are 0.
+#: The Unix time at which local times are 0: the beginning of the year 2000.
 UNIX_START: Final = 946_684_800
 
 
 def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
     """Return the local time of each row, from the column at `place`.
 
-    Unix times count as UTC, and other numbers give NaN. In steps of days or months, a row that is at midnight in one of
-    the task's zones gets that zone's time, because it was evidently converted.
+    Unix times count as UTC, and other numbers give NaN.
+
+    With steps of days or months, a time that is midnight in one of the task's zones becomes that midnight again. It was
+    evidently converted to another zone: 23:00 UTC is 00:00 of the next day if the task has the zone +01:00.
 
     Raises:
         DataFileInvalid: a text is not a date, or the column has only numbers that are not Unix times.
@@ -41,10 +49,11 @@ def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool
     if notation == Notation():
         utc = _read_unix_times(table, place)
         return restore_midnights(utc, utc, zones)
-    # The clock is parsed again here, on a copy whose notes are discarded, so that the log gets none twice. Without a
-    # zone, a notation takes each time as it is written.
+    # The caller has parsed this column before. So it is read from a copy of the table whose notes are discarded, and
+    # the user gets no note twice. A notation without a zone takes each time as it is written.
     quiet = replace(table, notes=[])
     local = Notation("date").read_seconds(quiet, place, settings.day_first, alone=alone)
+    # A converted midnight can only be recognised if the times have a zone, and the task has zones, too.
     if not zones or notation is None or notation.zone is None:
         return local
     utc = Notation("date", UTC).read_seconds(quiet, place, settings.day_first, alone=alone)
@@ -52,9 +61,12 @@ def read_local_times(table: Table, place: int, settings: Windows, *, alone: bool
 
 
 def _read_unix_times(table: Table, place: int) -> Array:
-    """Return Unix times in any unit as seconds since the year 2000, and other numbers as NaN.
+    """Return a column's Unix times as seconds since the year 2000, and its other cells as NaN.
 
-    Raises if there are only such.
+    They may count seconds, milliseconds, microseconds or nanoseconds. `UNITS` has how many make a second.
+
+    Raises:
+        DataFileInvalid: the column has numbers, and none of them is a Unix time.
     """
     numbers = table.numbers(place).values
     seconds = np.full(len(numbers), np.nan)
@@ -68,13 +80,14 @@ def _read_unix_times(table: Table, place: int) -> Array:
 
 
 def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:
-    """Return the calendar's channel: the hours since Monday began, or in steps of months the month, from 0 for January.
+    """Return each row's season: the hours since Monday began, or with steps of months the month, from 0 for January.
 
     Raises:
-        DataFileInvalid: a time is no date.
+        DataFileInvalid: a time is not a date.
     """
     local = read_local_times(table, place, settings, alone=alone)
     if settings.steps == "months":
+        # `place_times` moves the times onto an axis on which every month is `MONTH` seconds long.
         return np.asarray(place_times(settings.calendar, local) // MONTH % MONTHS_IN_YEAR)
     # Local times count from a Saturday, so five days are added to count from a Monday.
     return np.asarray((local + START.weekday() * DAY) % WEEK / HOUR)
@@ -91,15 +104,21 @@ def _refuse_numbers(table: Table, place: int, seconds: Array) -> None:
 
 
 def sort_dated_rows(seconds: Array, rows: Array, step: float) -> Array:
-    """Return the `rows` of a log sorted by their `seconds`, which are usually a `step` apart.
+    """Return the `rows` of a log sorted by their times.
 
-    The hour that repeats when summer time ends stays behind its first occurrence, because it is later.
+    `seconds` has the time of every row of the log, `rows` are indices into it, and `step` is the usual number of
+    seconds between two rows.
+
+    When summer time ends, the clock repeats an hour. Its second pass is really later, so it stays behind the first,
+    and is not interleaved with it.
     """
     times = seconds[rows]
+    # `newest` is the latest time up to each row, and `keys` are the times by which the rows are sorted.
     newest = np.maximum.accumulate(times)
     keys = times.copy()
     # Find the rows after which the clock goes back by an hour, less the usual step.
     for before in np.flatnonzero((np.abs(np.diff(times) + HOUR - step) < step / 2) & (step < HOUR)):
+        # The jump counts only if it starts from the latest time so far.
         if times[before] == newest[before]:
             # The rows until the clock passes its earlier maximum get that maximum as their key, if they are within the
             # hour before it. The stable sort then leaves them where they are.

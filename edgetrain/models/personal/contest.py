@@ -2,6 +2,14 @@
 
 Three kinds of model compete: the *shared* one, the shared one *continued* on the client's examples, and one that is
 trained *alone* on them. Training alone takes longest, so it happens only if that model has a chance to win.
+
+`step.py` calls this to make a client's personal model. It creates the `Entrants` for a set of training examples, pairs
+them with other examples in one or more `Trial`s, lets a `Contest` decide, and passes the `Decision` to `build`.
+
+The shared model is the run's result. Continuing it gives a few models, and the *candidates* are weighted means of
+these, of which the first is the shared model itself. *Shares* are the proportions of such a mean. A *gain* is by how
+many standard errors one model's summed loss is lower than another's, as `Judge` computes it. `costs` weigh the loss of
+each class. `trainer` is a `LocalTrainer`, which trains these models, and not a task's own trainer.
 """
 
 import math
@@ -26,14 +34,21 @@ from edgetrain.models.personal.training import FURTHER_ROUNDS, LocalTrainer
 
 
 class Decision(NamedTuple):
-    """The winner. The `shares` mix the best continued model, if that clearly beats the shared one."""
+    """The kind of model that has won.
+
+    `shares` are the proportions of the best continued model. They are set whenever that clearly beats the shared one,
+    also if the choice is "alone", so that `Entrants.build` can fall back on it.
+    """
 
     choice: Choice
     shares: Float64 | None = None
 
 
 class Entrants:
-    """The models of one set of training examples. Each is trained when it is first needed, unless `alone` is given."""
+    """The competing models that are trained on one set of examples. Each is trained when it is first needed.
+
+    `alone` is the model that was trained alone, if the caller has one already.
+    """
 
     def __init__(self, trainer: LocalTrainer, examples: Examples, alone: Tensors | None = None) -> None:
         self.trainer = trainer
@@ -43,21 +58,25 @@ class Entrants:
 
     @cached_property
     def continued(self) -> Candidates | None:
-        """The continued models, or None if no example counts."""
+        """The continued models, or None if all examples have the weight 0."""
         return self.trainer.continue_shared(self.examples)
 
     @cached_property
     def difference(self) -> float:
-        """The gain that the training examples show, in standard errors.
+        """The gain from continuing that the training examples show, in standard errors.
+
+        `step.py` asks for it if the held-out examples leave open whether the gain is clear.
 
         The shared model is continued on some of them, and is then compared with its original on the others.
         """
+        # Models that were refitted, and not trained by gradient steps, bring this figure with them.
         if self.continued is not None and self.continued.difference is not None:
             return self.continued.difference
         program = self.trainer.program
         if not (splits := split_examples(program.spec, self.examples)):
             return 0.0
-        # The last split is enough, with a sample of its tested rows, and with the shortest further training.
+        # Each split of a cross-validation has rows to train on and rows to test. One is enough here, with at most
+        # `MAX_SAMPLE` of its tested rows, and with only the first stage of further training.
         trained, tested = splits[-1]
         tested = tested[:: math.ceil(len(tested) / MAX_SAMPLE)]
         probe = self.trainer.continue_network(self.examples.select(trained), FURTHER_ROUNDS[:1])
@@ -74,7 +93,7 @@ class Entrants:
         return self.alone
 
     def build(self, decision: Decision) -> tuple[Choice, Tensors]:
-        """Return the winner, or the next best if that cannot be trained."""
+        """Return the winner's kind and weights, or those of the next best if the winner cannot be trained."""
         if decision.choice == "alone" and (alone := self.train_alone()) is not None:
             return "alone", alone
         if decision.shares is None or self.continued is None:
@@ -99,8 +118,8 @@ class Contest:
 
         Args:
             trainer: trains the client's models.
-            trials: the models with their test examples, which are numbered through all trials. Every trial must have
-                continued models.
+            trials: the models with their test examples. These examples are numbered consecutively, trial after trial.
+                Every trial must have continued models.
             training: all the client's training examples.
             is_clear: decides whether a gain in standard errors is clear.
         """
@@ -118,11 +137,15 @@ class Contest:
         self._losses = np.hstack(
             [measure_candidates(trainer.program, *one, self._costs) for one in candidates_and_tests]
         )
-        # All trials have the same mixtures.
+        # [candidates, models]: each candidate's shares. They are the same in all trials.
         self._shares = candidates_and_tests[0][0].shares
 
     def decide(self, rows: Array | slice) -> Decision:
-        """Return the winner on the tested examples with these numbers."""
+        """Return the winner on the tested examples with these numbers.
+
+        The continued model has to beat the shared one clearly. The model that is trained alone is then compared with
+        the better of the two, if it has a chance.
+        """
         losses = self._losses[:, rows]
         if not losses.size:
             return Decision("shared")
@@ -137,12 +160,14 @@ class Contest:
         # The winner is the weighted mean of the candidates, as shares of the models from which they are mixed.
         shares = weights @ self._shares
         best = losses[weights.argmax()]
+        # If continuing removes much of the shared model's loss, this client is unlike the others.
         is_unlike = self._trainer.is_unlike_others(best.sum() / losses[0].sum())
         may_win = self._trainer.may_be_better_alone(shares, self._examples, is_unlike=is_unlike)
         alone = self._losses_alone if may_win else None
         if alone is None:
             return Decision("continued", shares)
-        # A few examples cannot settle a close result, so it goes to the model that is usually the better one.
+        # A few examples cannot settle a close result, so it goes to the model that is usually the better one. At an
+        # unlike client, training alone wins unless it is clearly worse. Elsewhere it has to be better by `MIN_GAIN`.
         needed = -MAX_LOSS_ALONE if is_unlike else MIN_GAIN
         wins = self._judge.measure_gain(alone[rows], best) > needed
         return Decision("alone" if wins else "continued", shares)
@@ -159,4 +184,5 @@ class Contest:
 
 
 def _make_judge(spec: TaskSpec, costs: Float64) -> Judge:
+    """Return the judge for a task's losses. It allows for examples made from the same data, as overlapping windows."""
     return Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, costs))

@@ -2,6 +2,10 @@
 
 The examples that have chosen the model would flatter it. So the tested examples are divided into folds, and each fold
 is answered by the model that the client would have chosen without that fold.
+
+The *shared* model is the run's result, and a *personal* model is the one that a client chooses for itself: the shared
+one, that one continued on the client's examples, or one trained on these alone. Devices, sites and simulations use its
+`weights`, and report its figures. A *tally* has the counts and sums from which metrics are computed.
 """
 
 from collections.abc import Mapping
@@ -29,26 +33,27 @@ class Fold(NamedTuple):
 class PersonalModel:
     """A client's `weights`, which have the form of the shared ones, and how they were chosen.
 
-    There is a `reason` if the `choice` is the shared model.
+    If the `choice` is the shared model, `reason` says why, such as too few examples or no clear gain.
     """
 
     weights: Tensors
     choice: Choice
     reason: KeptReason | None
-    #: The model that was trained alone on all training examples, if the step has needed one.
+    #: The model that was trained alone on all training examples, if `make_personal_model` has needed one.
     alone: Tensors | None
     #: How many of the given examples repeat another one, and so have neither trained nor judged.
     copies: int
-    #: The examples of the figures, as `program` takes them. Each is in at most one of the `folds`.
+    #: The compiled model, which computes the answers for any of these weights.
     program: TrainingProgram = field(repr=False)
+    #: The examples of the figures, as `program` takes them. Each is in at most one of the `folds`.
     tested: Examples = field(repr=False)
     folds: tuple[Fold, ...] = field(repr=False)
 
     def tally(self, rows: Array | None = None, *, detailed: bool = False, instead: Tensors | None = None) -> Tally:
         """Return the tally of the personal model on examples that did not choose it. Those of several clients add up.
 
-        `rows` limits it to some of the tested examples.
-        With other weights `instead`, these are measured on the same examples.
+        `rows` limits it to some of the tested examples, and `detailed` is passed on to `tally_of`. If `instead` has
+        other weights, such as the shared model's, those are measured on the same examples, for a comparison.
         """
         # The tally of no examples is the zero to which the folds are added.
         total = tally_of(self.program, self.weights, *self.tested.select(slice(0)), detailed=detailed)
@@ -58,5 +63,5 @@ class PersonalModel:
         return total
 
     def measure(self, *, instead: Tensors | None = None) -> Mapping[str, float]:
-        """Return the defined metrics of `tally`; none if no example was tested."""
+        """Return the metrics of `tally`, without those that are undefined; none if no example was tested."""
         return metrics_of(self.program.spec, self.tally(instead=instead), only_defined=True)

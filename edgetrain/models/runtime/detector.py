@@ -2,6 +2,10 @@
 
 The model returns a box and class logits for each of its anchors. `detector.json` describes how pixels are scaled for
 it, and how these outputs are decoded (`edgetrain.models.detection.detections`).
+
+An *anchor* is a fixed default box, relative to which the model predicts an object. `models/inference/predictor.py`
+creates a `Detector` for a version that has a `detector.json`. `FrozenModel` wraps LiteRT's interpreter, and converts
+between floats and the integer levels of a quantised model.
 """
 
 from collections.abc import Callable
@@ -44,9 +48,10 @@ class Detector:
         input_spec = self.spec.input
         self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter
-        #: Pixel value -> the model's input value.
+        #: A table of 256 entries: pixel value -> the model's input value, scaled and, if necessary, quantised.
         self._levels = self.model.encoded(np.arange(LEVELS) * input_spec.scale + input_spec.offset)
         self._anchors = ssd_anchors(self.spec.decoder.anchors, input_spec.height, input_spec.width)
+        #: Returns a view of LiteRT's input. LiteRT refuses to run while a view is held, so none is kept.
         self._input = self._check(folder / keys.MODEL_FILE)
 
     def detect(
@@ -70,6 +75,7 @@ class Detector:
         return detections_of(outputs, self._anchors, self.spec, min_score=min_score, max_detections=max_detections)
 
     def _scaled(self, rgb: Rgb) -> Rgb:
+        """Return the image resized to the model's input, whatever its proportions."""
         input_spec = self.spec.input
         if rgb.shape[:2] == (input_spec.height, input_spec.width):
             return rgb
@@ -78,7 +84,7 @@ class Detector:
         return resize(rgb, input_spec.height, input_spec.width)
 
     def _check(self, file: Path) -> Callable[[], Any]:
-        """Check the model's inputs and outputs against the spec. Return a function that gives a view of the input."""
+        """Check the model's tensors against `detector.json`. Return a function that gives a view of the input."""
         decoder = self.spec.decoder
         labels = len(self.spec.labels)
         count = len(self._anchors)
@@ -98,6 +104,7 @@ class Detector:
 
 
 def _read_spec(file: Path) -> DetectorSpec:
+    """Read `detector.json`, or raise `ProgramInvalid`."""
     try:
         return DetectorSpec.model_validate_json(file.read_bytes())
     except OSError as error:

@@ -3,6 +3,10 @@
 The layer does not predict the next reading itself, but its change since the last one, in units of the window's usual
 change, and compressed. So clients of any level share one layer, and a spike weighs about as much as it does in the mean
 absolute error. `compute_targets` converts labels into such outputs, and `compute_forecast` converts back.
+
+A *reading* is a value of the series that is forecast, and a *window* is the recent readings that make one example. The
+forecast's frozen layers (`tasks/pretrained/forecast.py`) compute the *features* of a window, and `learner.py` solves
+the linear layer on top of them. The same formulas serve both: `ops` is NumPy, or `keras.ops` inside a model.
 """
 
 from typing import Any, Final
@@ -11,16 +15,15 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
 
-#: The features end with the usual change, the last reading and the lowest forecast, which the layer does not get.
+#: The number of final features that the layer does not get, because they only convert its output. In this order: the
+#: window's usual change, its last reading, and the lowest forecast that is allowed.
 REFERENCES: Final = 3
-#: Changes are clipped at this many usual ones.
+#: A change is clipped at this many times the usual change.
 MAX_CHANGE: Final = 100.0
 
 
 def compress_change(change: Any, ops: Any = np) -> Any:
-    """Return small numbers almost unchanged, and about the signed root of large ones.
-
-    `ops` is NumPy, or Keras's like module.
+    """Return small numbers almost unchanged, and about the signed square root of large ones.
 
     Unlike a logarithm, a root has the same bits on every processor.
     """
@@ -30,14 +33,15 @@ def compress_change(change: Any, ops: Any = np) -> Any:
 
 
 def compute_forecast(output: Any, usual_change: Any, last: Any, lowest: Any, ops: Any = np) -> Any:
-    """Return the reading for which a layer's output stands."""
+    """Return the reading that a layer's output predicts. The next three arguments are the `REFERENCES`."""
     return ops.maximum(output * (ops.abs(output) + 1.0) * usual_change + last, lowest)
 
 
 def compute_targets(x: Array, labels: Array) -> tuple[Float64, Array]:
-    """Return the outputs that would give the labels, [n, 1], and which examples have one.
+    """Return the layer's outputs that would predict the labels exactly, and which examples have such an output.
 
-    A flat window has none, because it has no usual change.
+    `x` is [n, features], with the `REFERENCES` at its end. `labels` and both results are [n, 1]. A flat window has no
+    such output, because its usual change is 0. The caller has to ignore its entry in the first result.
     """
     usual_change, last, _ = np.hsplit(x[:, -REFERENCES:].astype(np.float64), REFERENCES)
     varies = usual_change > 0

@@ -1,7 +1,11 @@
 """The structures of `source/network.h` that Python fills.
 
-They describe a model to the engine in C: its steps, its weights, and the rule by which a step changes them. The fields,
-and the tuples whose positions are C's enums, must have the same order as in that header.
+They describe a model to the engine in C: its steps, its weights, and the rule by which training changes these. The
+fields, and the tuples whose positions are C's enums, must have the same order as in that header.
+
+A *plan* is a compiled model as a list of *steps*, each of which applies one operator (`contracts/plans.py`). A
+`LaidStep` is such a step with its shapes worked out (`layout.py`). `engine.py` converts these with `described`, and
+passes the result to C. `library.py` refuses a compiled library whose structures have other sizes (`FORMAT`).
 """
 
 import ctypes
@@ -13,7 +17,7 @@ from edgetrain.contracts import PlannedOperator, TaskSpec
 from edgetrain.contracts.plans import MAX_SOURCES, CellKind, PlannedActivation, PlannedCell
 from edgetrain.models.runtime.native.layout import LOSSES, LaidStep
 
-#: In the order of their numbers in C.
+#: These three are in the order of their numbers in C. None is C's `LINEAR` for an activation, `SGD` for an optimiser.
 OPERATORS: Final = (
     *("convolution", "depthwise", "dense", "max_pooling", "average_pooling", "activation", "rescaling", "upsampling"),
     *("add", "multiply", "concatenate", "crop", "dropout", "batch_normalization", "group_normalization"),
@@ -24,17 +28,25 @@ OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
 #: What a pass does with gradients: add them to the weights (with a negative rate), store them, add them to the stored
 #: ones, apply them by the rule, or compute only the loss.
 DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
+#: C's `MOST_THREADS` (`source/threads.h`).
 MAX_THREADS: Final = 32
 #: Work counts this many times when C decides whether to split it. Tests raise it, so that small networks are split too.
 MAGNIFIED: Final = 1
 
 
 def _fields(kind: Any, names: str) -> list[tuple[str, Any]]:
+    """Return ctypes' entries for several fields of one type, whose names are separated by spaces."""
     return [(name, kind) for name in names.split()]
 
 
 class Step(ctypes.Structure):
-    """The struct `Step`."""
+    """The struct `Step`: one operator, with its sources, shapes, weights and settings.
+
+    A shape is (height, width, channels). `first` (C's `in`) and `other` are the shapes of the first two sources, and
+    `computed` and `out` those of the result before and after a fused pooling. `window` and `pool` are C's `Window`:
+    two numbers each for the size, the strides, the padding and the dilation. `weight`, `bias`, `mean`, `variance` and
+    `recurrent` are indices into the weights, or -1. `noise` is the index of the step's first random number.
+    """
 
     _fields_ = (
         *_fields(ctypes.c_int32, "operator source_count"),
@@ -50,7 +62,12 @@ class Step(ctypes.Structure):
 
 
 class Weight(ctypes.Structure):
-    """The struct `Weight`."""
+    """The struct `Weight`: one tensor of weights.
+
+    `l1` and `l2` are the factors of its penalties. A statistic is a normalisation's moving mean or variance. C
+    sets the pointers `values` and `gradient`. The others point to Python's arrays, or are null: `anchor` and `constant`
+    for a strategy's correction of the gradient, and `first` and `second` for the optimiser's moments.
+    """
 
     _fields_ = (
         ("size", ctypes.c_int64),
@@ -61,7 +78,11 @@ class Weight(ctypes.Structure):
 
 
 class Rule(ctypes.Structure):
-    """The struct `Rule`."""
+    """The struct `Rule`: how a gradient changes a weight.
+
+    `rate` is the learning rate, `shrink` the weight decay times that, `pull` FedProx's mu, and `longest` the clip norm
+    or 0. Each share is 1 - beta of a moment. `steps.py` and `optimizers.py` in `models/runtime/` have the equations.
+    """
 
     _fields_ = (
         *_fields(ctypes.c_int32, "optimizer nesterov"),
@@ -70,7 +91,10 @@ class Rule(ctypes.Structure):
 
 
 class Description(ctypes.Structure):
-    """The struct `Description`."""
+    """The struct `Description`: a whole network, from which C creates its own state.
+
+    The first three sizes count the floats of one example, and `noise_size` the random numbers of a batch.
+    """
 
     _fields_ = (
         ("steps", ctypes.POINTER(Step)),
@@ -81,12 +105,15 @@ class Description(ctypes.Structure):
     )
 
 
-#: What `network_format` returns if the library has the same structures.
+#: What C's `network_format` returns if the library has the same structures: their four sizes, as digits of base 1000.
 FORMAT: Final = sum(1000**i * ctypes.sizeof(one) for i, one in enumerate((Description, Rule, Weight, Step)))
 
 
 def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: int = 1) -> Description:
-    """Return the description of a plan's steps, for `batch` examples. It keeps the arrays to which it points alive."""
+    """Return the description of a plan's steps, for `batch` examples. `spec` is the task's `task.json`.
+
+    The result keeps the arrays to which it points alive, so the caller has to keep it for as long as C uses them.
+    """
     weights = (Weight * len(spec.weights))(
         *(Weight(one.size, 0, 0, one.name in spec.statistics) for one in spec.weights)
     )
@@ -104,6 +131,7 @@ def _in_c(laid: LaidStep) -> Step:
     """Return a step as C's struct. A weight that the step lacks has the index -1."""
     step = laid.step
     shapes = laid.shapes
+    # The plan has operators `relu` and `sigmoid`. C has one operator `activation`, with the function in a field.
     is_activation = step.operator in ("relu", "sigmoid")
     activation: str | None = step.activation
     if is_activation:
@@ -115,6 +143,7 @@ def _in_c(laid: LaidStep) -> Step:
     learned = step.weights
     statistics = (-1, -1)
     if step.operator == "batch_normalization":
+        # Its last two weights are the moving mean and variance.
         learned = step.weights[:-2]
         statistics = (step.weights[-2], step.weights[-1])
     recurrent = -1
@@ -122,8 +151,8 @@ def _in_c(laid: LaidStep) -> Step:
         # Its weights are the kernel, the recurrent kernel and perhaps a bias.
         learned = step.weights[::2]
         recurrent = step.weights[1]
-    missing_scale = [-1] if step.unscaled else []
     # A normalisation without a scale has only an offset, which must land in `bias`.
+    missing_scale = [-1] if step.unscaled else []
     weight, bias, *_ = (*missing_scale, *learned, -1, -1)
     # Only a convolution has `computed`, and its `size` is that of a fused pooling. Below, the pool becomes a `Window`
     # whose strides equal its size, without padding or dilation.
@@ -142,12 +171,17 @@ def _in_c(laid: LaidStep) -> Step:
 
 
 def _cell_in_c(cell: PlannedCell) -> tuple[int, ...]:
+    """Return the fields of C's `Cell`, which describes a recurrent layer such as an LSTM."""
     curves = (ACTIVATIONS.index(None if name == "linear" else name) for name in (cell.activation, cell.gate_activation))
     return get_args(CellKind).index(cell.kind), *curves, cell.backwards, cell.sequences, cell.flipped, cell.zeroed
 
 
 def _operator(laid: LaidStep) -> PlannedOperator:
-    """Return the operator that C uses: a convolution of one pixel with a kernel of one pixel is a dense layer."""
+    """Return the operator that C uses for a step.
+
+    A convolution of a one-pixel image with a one-pixel kernel is a dense layer. C has no operator `pointwise`, which is
+    a convolution with such a kernel.
+    """
     if laid.step.operator not in ("pointwise", "convolution"):
         return laid.step.operator
     return "dense" if laid.images[0][:2] == laid.shapes.window[:2] == (1, 1) else "convolution"
