@@ -1,6 +1,10 @@
-"""A file that arrives in parts.
+"""Store and read a large file that arrives in parts.
 
-Each part is an object named by its offset, so any later process can continue the transfer.
+Each part is an object named by its offset, so any later process can continue the transfer. All parts of one file share
+a key `prefix`. Remote clients upload large updates in this way (`server/api/rounds/uploads.py`), and a site downloads
+large files in this way (`clients/site/downloads.py`).
+
+A writer stores each part at `part_key`. `StoredParts` shows how much has arrived, and reads the parts as one file.
 """
 
 from bisect import bisect_right
@@ -12,7 +16,10 @@ from edgetrain.storage.base import ListedObject, StoredVersion
 
 
 class PartsStore(Protocol):
-    """The methods of `ObjectStore` that parts need."""
+    """The methods of `ObjectStore` that parts need.
+
+    `ahead` is the number of reads to start before their content is needed. It is 0 if reading waits for no network.
+    """
 
     @property
     def ahead(self) -> int: ...
@@ -32,12 +39,16 @@ def part_key(prefix: str, offset: int) -> str:
 
 
 def delete_parts(store: PartsStore, prefix: str) -> None:
-    """Delete all parts below a prefix."""
+    """Delete all parts below a prefix, with all their versions in S3."""
     store.delete(list(store.versions(prefix)))
 
 
 class StoredParts:
-    """The parts below a prefix that follow each other without a gap from the file's first byte, as they are now."""
+    """The beginning of a file that has arrived: its parts from the first byte up to the first gap.
+
+    The parts are listed once, when the object is created. `len` is their number of bytes, and so the offset of the next
+    part to send. Iterating yields each part's bytes.
+    """
 
     def __init__(self, store: PartsStore, prefix: str) -> None:
         self._store = store
@@ -45,6 +56,7 @@ class StoredParts:
         # The offset of each part, followed by the end of the last one.
         self._starts = [0]
         sizes = {found.key: found.size for found in store.listing(prefix)}
+        # The next part is the one that begins where the last one ends. A missing or empty one ends the chain.
         while size := sizes.get(part_key(prefix, self._starts[-1])):
             self._starts.append(self._starts[-1] + size)
         #: The current part and the next few, by their numbers.
@@ -57,7 +69,7 @@ class StoredParts:
         return map(self._read, range(len(self._starts) - 1))
 
     def part(self, offset: int, size: int) -> bytes:
-        """Return `size` bytes from `offset` on, or fewer at the end.
+        """Return `size` bytes from `offset` on, or fewer at the end. The range may span several stored parts.
 
         Raises `ObjectNotFound` if the parts were deleted meanwhile.
         """
@@ -82,5 +94,6 @@ class StoredParts:
                 or pool.submit(self._store.get, part_key(self._prefix, self._starts[index]))
                 for index in wanted
             }
+            # The submitted reads continue, and each thread ends after them.
             pool.shutdown(wait=False)
         return self._reads[number].result()

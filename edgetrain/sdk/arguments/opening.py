@@ -1,4 +1,16 @@
-"""Open the task and the data that a call's arguments describe."""
+"""Open the task and the data that a call's arguments describe.
+
+`edgetrain.simulate` calls `open_simulation_inputs`, and `Deployment.import_data` calls `task_and_data`. `Given` holds
+their arguments. Its `task` may be a task's name or file, a `Task`, or a Keras model, and `resolve_task` turns any of
+these into a `Task`. A *new* task is a name that does not exist yet, for which a task is generated from the data.
+
+The data are files, which `given.options` name, or they are in `given.data`, as DataFrames or as arrays. They are opened
+as a `ClientSource`, which yields each client's examples. A task that brings its own data may give a `Split` instead,
+which only says how to divide these among clients.
+
+`refuse` raises `UsageError` if one of the named arguments is set, and `refuse_other_options` if any other data option
+is. Their `what` ends the message: it is what the argument cannot be combined with.
+"""
 
 import os
 import tempfile
@@ -35,7 +47,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.partition import Split
 
-#: The arguments that complete a Keras model.
+#: The arguments that turn a Keras model into a task. An existing task defines all this itself, and so refuses them.
 KERAS_ARGUMENTS: Final = (
     "name",
     "labels",
@@ -54,7 +66,8 @@ def open_simulation_inputs(
 ) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
     """Yield a simulation's task and data, as `task_and_data` does and with the same errors.
 
-    A simulation also takes a trainer that reads its data itself. The data are then only the folder of each client.
+    A simulation also takes a task whose own training code, its *trainer*, reads its data itself. The data are then
+    only the folder of each client.
     """
     given, options = replace(given, note=reporter.note), given.options
     # Two kinds of trainer come first: one whose `read` gets folders, and a Flower app, which gets only a number of
@@ -70,6 +83,7 @@ def open_simulation_inputs(
             refuse_other_options(given, ("files", "test_share"), what)
             yield task, client_folders(given.data or options.files, given.test, options.test_share)
             return
+    # The second kind is possible if the call has `clients`, but no data.
     has_data = given.data is not None or "files" in options.given() or list_named_sources(options)
     if (count := options.clients) is not None and not has_data and not is_model(given.task):
         task = resolve_task(given, None)
@@ -98,13 +112,16 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     """
     given = convert_series(replace(given, note=reporter.note))
     if isinstance(given.task, str | os.PathLike) or is_task(given.task):
+        # `defined` are the arguments that the task defines, and that the call may therefore not have.
         defined = [*KERAS_ARGUMENTS]
         if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:
             defined.remove("kind")  # for trees on DataFrames, it stands for the option `learn`
         refuse(given, defined, "a task, which defines it: it is for a Keras model")
-    # Whether (x, y) are raw rows depends on the task, which `list_frames` would otherwise load by itself.
+    # The task decides whether `(x, y)` are *raw rows*, which are encoded like those of a table's file, or inputs as
+    # they are. `list_frames` would load the task for that question, so it is loaded here and kept.
     if isinstance(given.task, str | os.PathLike) and has_pairs(given.data) and not is_new_task(given.task):
         given = replace(given, task=resolve_task(given, None))  # so that its file is executed only once
+    # The caller has opened the data already.
     if isinstance(given.data, Split | ClientSource):
         refuse_other_options(given, (), "this source of data")
         task = resolve_task(given, None)
@@ -122,7 +139,10 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
 
 
 def resolve_file_options(given: Given) -> DataOptions:
-    """Return the options for data in files, or for the task's own."""
+    """Return the data options for files, or for the task's own data, with the files' format detected.
+
+    If the call has its own test set, no share is held out, unless the call asks for one.
+    """
     if given.label_columns:
         raise UsageError("label_column is a list: expected one name for data in files; the task names several columns")
     options = detect_format(given.options, lambda: None if is_new_task(given.task) else resolve_task(given, None))
@@ -135,6 +155,7 @@ def resolve_file_options(given: Given) -> DataOptions:
 
 @contextmanager
 def _open_files(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split | ClientSource]]:
+    """Yield the task and its data from files, or the task's own data if the call names none."""
     options = resolve_file_options(given)
     with _open_task(given, options, reporter) as task:
         if is_model(given.task) and options.source() is None:
@@ -150,6 +171,7 @@ def _open_files(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split 
 def _open_frames(
     given: Given, frames: Mapping[str, Any], reporter: Reporter
 ) -> Iterator[tuple[Task, Split | ClientSource]]:
+    """Yield the task and its data from `frames`: DataFrames by name, which are read like tables' files."""
     options = resolve_frame_options(given)
     with _open_task(given, options, reporter, frames) as task:
         refuse_own_data(task)
@@ -160,6 +182,7 @@ def _open_frames(
 
 @contextmanager
 def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
+    """Yield the task and its data from memory, whose numbers are the inputs as they are."""
     what = "arrays or several label columns: expected files, or DataFrames with one label column"
     refuse_other_options(given, {*ARRAY_OPTIONS, "test_last"}, what)
     options = given.options
@@ -168,12 +191,15 @@ def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
         options = replace(options, test_share=0)
     task = resolve_task(given, clients)
     refuse_own_data(task)
+    # `Inputs` converts the arrays into examples. It keeps the columns in the order of the task's earlier data, which
+    # published models expect.
     inputs = Inputs(task, given.earlier_columns(task.name) if given.earlier_columns else ())
     hold_out = choose_hold_out(options, given.seed, task)
-    # Without a share, `together` selects nothing. It is part of a data set's id, so it keeps the value that the ids of
-    # earlier data sets have.
+    # `together` is the wanted number of test examples of all clients. Without a share it has no effect, but it is part
+    # of a data set's id, so it keeps the value that the ids of earlier data sets have.
     if not hold_out.share:
         hold_out = replace(hold_out, together=TESTED)
+    # *Pooled* data were given as a whole, and their clients are made up. Otherwise, each client is a real owner.
     source = MemorySource(inputs, clients, hold_out, are_owners=not is_pooled(given))
     if is_pooled(given):
         # The source also keeps all examples in their original order. They are converted a second time for that, with

@@ -1,4 +1,9 @@
-"""Finds and deletes what CloudFormation leaves of a resource when it deletes the stack."""
+"""Find and delete what CloudFormation leaves of a resource when it deletes the stack.
+
+CloudFormation leaves the resources that a stack retains, such as the buckets with the data, and whatever was created
+outside the template, such as an endpoint's log group. For `edgetrain remove`, `removal.py` looks up each resource's
+type in `REMOVERS`. To cover another type, add a pair of functions there.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -15,7 +20,11 @@ BUCKET: Final = "AWS::S3::Bucket"
 
 @dataclass(frozen=True)
 class Remover:
-    """Two functions of a resource's physical name. Either may raise AWS's error for a resource that does not exist."""
+    """The functions that check whether anything of a resource remains, and that delete it.
+
+    Both get the resource's physical id in CloudFormation: a name, an id or, for an endpoint, an ARN. Either may raise
+    AWS's error for a resource that does not exist, which the caller takes to mean that it is gone.
+    """
 
     exists: Callable[[Connection, str], bool]
     remove: Callable[[Connection, str], None]
@@ -58,10 +67,12 @@ def _remove_log_group(connection: Connection, name: str) -> None:
 
 
 def _endpoints_log(arn: str) -> str:
+    """Return the name of the log group that SageMaker creates for an endpoint, whose name ends its ARN."""
     return f"/aws/sagemaker/Endpoints/{arn.rpartition('/')[2]}"
 
 
 def _endpoints_configs(connection: Connection, arn: str) -> list[str]:
+    """Return the endpoint's configurations that promotions of earlier releases have created outside any stack."""
     return promoted_configs(connection.client("sagemaker"), arn.rpartition("/")[2])
 
 
@@ -93,11 +104,15 @@ def _has_key(connection: Connection, key: str) -> bool:
 
 
 def _remove_key(connection: Connection, key: str) -> None:
-    """Schedule the deletion of a key. Data encrypted with it are lost, and devices do not accept another publisher."""
+    """Schedule the deletion of a key.
+
+    Data that were encrypted with it are then lost. If it is the key that signs versions, devices have to enrol again,
+    because they accept no other.
+    """
     connection.client("kms").schedule_key_deletion(KeyId=key, PendingWindowInDays=KEY_DAYS)
 
 
-#: By the type of a resource of which something may remain.
+#: CloudFormation's type -> its remover, for each type of which something may remain.
 REMOVERS: Final[Mapping[str, Remover]] = {
     BUCKET: Remover(_has_bucket, _remove_bucket),
     "AWS::DynamoDB::Table": Remover(_has_table, _remove_table),

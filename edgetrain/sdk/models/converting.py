@@ -1,4 +1,11 @@
-"""`edgetrain.export`: give a saved model another format, without a cloud."""
+"""`edgetrain.export`: give a saved model another format, without a cloud.
+
+`edgetrain models download` calls it, too, if it is given a folder. `open_saved_folder` opens the folder as a source of
+a model's files, and `save_model` converts and writes these, as it does for `Result.save`. `word_for_python` makes
+messages name Python's keywords in place of the command's options.
+
+The docstring of `export` is published in the Python reference.
+"""
 
 from pathlib import Path
 from typing import NoReturn
@@ -46,11 +53,14 @@ def export(
     source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
     if folder is not None:
         place = from_home(folder)
-    elif wanted.name == "int8":  # it replaces the model.tflite, from which every other format is checked
+    elif wanted.name == "int8":
+        # An int8 model would replace `model.tflite`, against which every other format is checked. So it gets its own
+        # folder.
         place = saved.resolve().with_name(f"{saved.resolve().name}-int8")
     else:
         place = saved
     done = save_model(source, place, wanted)
+    # The result's task and version are read from the files that were just written.
     written = StagedModel(place, None, source.note)
     manifest = written.manifest
     return DownloadDocument(
@@ -64,7 +74,7 @@ def export(
 
 
 def open_offline_session(reporter: Reporter) -> Session:
-    """Return a session for saved folders, which finds tasks but has no cloud."""
+    """Return a session for saved folders, which finds tasks but has no cloud. It raises if it is asked to connect."""
     return Session(_refuse_cloud, reporter)
 
 

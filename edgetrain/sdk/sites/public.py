@@ -1,4 +1,14 @@
-"""`Deployment.sites`: the operator's side of sites."""
+"""`Deployment.sites`: the operator's side of sites. The commands `edgetrain sites ...` call these methods, too.
+
+The operator *invites* a site for some tasks, and the site's owner *joins* with the invitation's code. The site then has
+a row in the state table (`SiteRow`), and a key for the API, which is stored like a device's. The operator sees no
+examples, so a task for the sites' tables is generated from their joint statistics (`describe`, `write_task`), or from
+public values (`write_public_task`).
+
+The methods import what they need when they are called, so that importing this module loads little. `word_for_python`
+makes their messages name Python's keywords in place of the commands' options. The docstrings of the class and of its
+public methods are published in the Python reference.
+"""
 
 import time
 from collections.abc import Mapping, Sequence
@@ -66,6 +76,7 @@ class Sites:
         """
         from edgetrain.sdk.sites.inviting import invite
 
+        # Exactly one of the two has to be given.
         if server == (account is not None):
             raise UsageError(
                 "expected either the site's AWS account (--account 111122223333), or --server for a site on a server"
@@ -89,10 +100,12 @@ class Sites:
 
         name, invited = prepare_task(self._session, task)
         if invited.program is None or invited.spec is None:
+            # If the task is unknown altogether, this raises first, with its own message.
             self._session.check_task(name)
             raise TaskNotFound(
                 f"task {name} has no program: expected its file, which `edgetrain sites describe` can write"
             )
+        # These notes explain how the owners approve the program.
         for sentence in describe_approval(name, invited.program, invited.spec):
             self._session.reporter.note(sentence)
         return invited.program
@@ -196,6 +209,7 @@ class Sites:
         from edgetrain.server.state.fleet.sites import region_of, waking
 
         session = self._session
+        # The task need not exist yet, so its name may come from the name of a file that will be written.
         name = name_to_be(format_task_argument(task))
         store = site_store(session)
         connection = session.connection
@@ -216,7 +230,8 @@ class Sites:
             pause=partial(time.sleep, session.poll_interval),
         )
         session.reporter.note(f"Asking {', '.join(chosen)}, {questions.visibility} ...")
-        # `describe` asks the sites through these two methods, and each call waits for their answers.
+        # `describe` asks the sites through these two methods: for their columns, and for tallies of their values. Each
+        # call waits for the answers.
         description = describe(questions.columns, questions.tally, chosen)
         for note in description.notes:
             session.reporter.note(f"{note}.")
@@ -248,6 +263,7 @@ class Sites:
         from edgetrain.tasks.files.new_task import note_hidden_module
 
         file = choose_task_file(format_task_argument(task))
+        # The function `write_task` writes the file, and returns sentences that explain its choices.
         for reason in write_task(description, file, label_column, learn, model):
             self._session.reporter.note(reason)
         note_hidden_module(file, self._session.reporter.note)
@@ -288,6 +304,7 @@ class Sites:
         from edgetrain.sdk.sites.tasks import choose_task_file
         from edgetrain.tasks.files.new_task import note_hidden_module, write_new
 
+        # A single string is passed on whole, because unpacking it would give its characters.
         texts = text_column if isinstance(text_column, str) else [*text_column]
         gaps = missing if isinstance(missing, str) else [*missing]
         options = DataOptions(

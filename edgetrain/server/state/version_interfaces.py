@@ -2,6 +2,10 @@
 
 Such a change may break the programs that use the model, so promotions and roll-outs report it. This module does not
 import NumPy.
+
+An *interface* is what a model takes and returns. It follows from the version's `task.json`, or from a detector's
+`detector.json`. A `Manifest` lists a version's files with their hashes, and `models` is ModelsBucket. A *trainer* is a
+task's own training code, whose versions answer through an exported ONNX file.
 """
 
 from collections.abc import Callable
@@ -19,26 +23,28 @@ from edgetrain.storage.base import ObjectStore, find_record, parse_record
 
 
 def find_live(models: ObjectStore, task: str) -> Manifest | None:
-    """Return the version that answers now, by the task's `served.json`.
+    """Return the manifest of the version that answers now, or None if no version can.
 
-    The pretrained detector does so without a promotion.
+    The task's pointer, `served.json`, names it. Version 1 of the pretrained detectors' task answers without a pointer.
     """
     pointer = find_record(models, keys.served_pointer(task), ServedPointer)
     if pointer is None and task != PRETRAINED_TASK:
         return None
     key = keys.model_file(task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
     live = find_record(models, key, Manifest)
-    # A version that lacks files cannot answer. A trainer's may: its ONNX file can be attached later, and is then not in
-    # this manifest.
+    # A version that lacks files cannot answer. A trainer's version counts in spite of that, because its ONNX file can
+    # be attached later, and is then not in this manifest.
     return None if live is None or (explain_unusable(live) and not live.has_trainer) else live
 
 
 def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Manifest | None) -> InterfaceChange | None:
-    """Return how a version, or a model that is not yet published, differs from an `old` one.
+    """Return how the interface of `new` differs from that of the version `old`; None if it does not, or without `old`.
 
-    `get` returns the bytes stored at a key.
+    `new` is a version, or the `task.json` of a model that is not yet published. `get` returns the bytes at a key of
+    ModelsBucket.
 
-    A damaged version must not prevent its own replacement, so the result names the damage.
+    A damaged version must not prevent its own replacement. So if a description is missing or invalid, nothing is
+    raised, and the result's summary names the damage.
     """
     if old is None:
         return None
@@ -64,6 +70,7 @@ def _list_descriptions(version: Manifest) -> dict[str, str]:
 
 
 def _read_interface(get: Callable[[str], bytes], version: Manifest) -> ModelInterface:
+    """Return a version's interface: from its `detector.json` if it has one, and otherwise from its `task.json`."""
     if keys.DETECTOR_FILE in _list_descriptions(version):
         key = keys.model_file(version.task, version.version, keys.DETECTOR_FILE)
         return describe_interface(parse_record(get(key), key, DetectorSpec))

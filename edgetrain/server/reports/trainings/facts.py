@@ -1,4 +1,8 @@
-"""Collect the facts about a central training from RunsBucket, DataBucket, ModelsBucket and SageMaker."""
+"""Collect the facts about a central training from RunsBucket, DataBucket, ModelsBucket and SageMaker.
+
+The step WriteTrainingReport reads them at the end of a training, and `sdk/runs/reports.py` at any time. `page.py`,
+`sections.py` and `cost.py` then turn them into the report. `contracts/central.py` describes the records.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -35,10 +39,19 @@ class TrainingRecordStores(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class TrainingFacts:
-    """Everything that a report shows about a central training. Fields are None if it has not reached them.
+    """Everything that a report shows about a central training. A field is None until the training has produced it.
 
-    `images` are the inputs of the worst examples in `scored`, by their rows. `was_stopped` means that the execution has
-    ended without writing an outcome.
+    Attributes:
+        record: the training's input and identity, from its start.
+        data: the index of the data set that it trains on.
+        scored: the new model's results next to the live version's, and the metrics of each epoch.
+        outcome: how it has ended: promoted, rejected or failed.
+        manifest: that of the version which the outcome names.
+        spec: that version's `task.json`.
+        job: what SageMaker reports about the job's use of instances.
+        images: the inputs of the worst examples in `scored`, by their rows in the data set's file.
+        was_stopped: whether the execution has ended without writing an outcome. `read_training_facts` leaves it False,
+            and a caller that has asked Step Functions sets it.
     """
 
     record: TrainingRecord
@@ -60,12 +73,12 @@ class TrainingFacts:
 
     @property
     def is_generated(self) -> bool:
-        """Return whether the training data were generated."""
+        """Return whether the training data are synthetic ones that Edgetrain has generated."""
         return self.data.source.get("kind") == "generated"
 
     @property
     def seconds(self) -> float | None:
-        """Return the seconds from its record to its end, including the time spent waiting for instances."""
+        """Return the seconds from the training's start to its end, with any wait for instances; None until it ends."""
         if self.outcome is None:
             return None
         begun = datetime.fromisoformat(self.record.created_at)
@@ -76,7 +89,8 @@ class TrainingFacts:
     def kept_epoch(self) -> int | None:
         """Return the epoch whose weights were kept, counted from 1.
 
-        With `patience` that is the first with the lowest validation loss, and otherwise the last.
+        With early stopping (`patience` above 0), that is the first epoch with the lowest validation loss, and otherwise
+        the last one. It is None if no history is known.
         """
         if self.scored and not self.record.input.patience:
             return len(self.scored.history) or None
@@ -86,7 +100,7 @@ class TrainingFacts:
 
     @property
     def labels(self) -> tuple[str, ...]:
-        """Return the names of the classes."""
+        """Return the names of the classes: the version's, or the data set's while there is no version."""
         return self.spec.labels if self.spec else self.data.labels
 
     @property

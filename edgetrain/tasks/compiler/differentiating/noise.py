@@ -3,6 +3,11 @@
 LiteRT does not support TensorFlow's own generators. And because a host can draw the same numbers again, a client's
 training is repeatable. The numbers are uniform in [0, 1), and normal ones are computed from them: G. E. P. Box, M. E.
 Muller: "A Note on the Generation of Random Normal Deviates" (1958).
+
+The *host* is the code that runs the compiled training program, and that argument is called `noise`. The compiler traces
+a Keras model into a TensorFlow graph, whose nodes are `Operation`s, and copies that graph (`copying.py`). `network.py`
+sizes the argument with `numbers_for`. During the copy, `Noise` replaces each random operator by a computation on its
+own slice of the argument.
 """
 
 import inspect
@@ -19,13 +24,14 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 from edgetrain.tasks.compiler.differentiating.tracing import functions_inside
 from edgetrain.tasks.tensorflow_internals import RANDOM_MODULES
 
+#: TensorFlow's operators that draw uniform numbers, normal numbers and whole numbers.
 UNIFORM: Final = ("StatelessRandomUniformV2", "StatelessRandomUniform", "RandomUniform")
 NORMAL: Final = ("StatelessRandomNormalV2", "StatelessRandomNormal", "RandomStandardNormal")
 WHOLE: Final = ("StatelessRandomUniformIntV2", "StatelessRandomUniformInt", "RandomUniformInt")
-#: Less than the smallest positive number that hosts draw; it keeps logarithms finite.
+#: Takes the place of a drawn 0, whose logarithm is infinite. It is less than any positive number that hosts draw.
 MIN_DRAW: Final = 2.0**-25
-#: Takes the place of every uniform number in comparisons with Keras.
-#: Its sine and cosine are equal, so all normal numbers are, too.
+#: Takes the place of every uniform number when a program is compared with its Keras model. The sine and the cosine of
+#: 2 pi times this are equal, so both normal numbers of a pair are equal, too, and one constant replaces them all.
 CONSTANT: Final = 0.625
 
 
@@ -43,6 +49,7 @@ def constant_noise() -> Iterator[None]:
 
     def constant(kind: str, draw: Callable[..., Tensor]) -> Callable[..., Tensor]:
         def replacement(*args: Any, **kwargs: Any) -> Tensor:
+            # The real generator is called only for the shape and the type of its result.
             drawn = draw(*args, **kwargs)
             value = CONSTANT
             if kind in NORMAL:
@@ -60,12 +67,13 @@ def constant_noise() -> Iterator[None]:
             name = re.sub(r"(?<!^)(?=[A-Z])", "_", kind).lower()
             module = next(one for one in RANDOM_MODULES if hasattr(one, name))
             stack.enter_context(patch.object(module, name, constant(kind, getattr(module, name))))
+        # A nested `tf.function` then runs as plain Python, and so calls the patched generators, too.
         stack.enter_context(functions_inside())
         yield
 
 
 class Noise:
-    """Distributes the numbers in `drawn` to the operators in order."""
+    """Hands out the program's argument `drawn`, a vector of uniform numbers, to the random operators in turn."""
 
     def __init__(self, drawn: Tensor) -> None:
         self._drawn = drawn
@@ -73,7 +81,7 @@ class Noise:
 
     @property
     def replacements(self) -> Mapping[str, Replacement]:
-        """Return the replacements of TensorFlow's random operators."""
+        """Return, by the type of each random operator, the function that computes its outputs from `drawn`."""
         return {
             **dict.fromkeys(UNIFORM, self._uniform),
             **dict.fromkeys(NORMAL, self._normal),
@@ -98,6 +106,7 @@ class Noise:
         return [low + tf.cast(drawn * tf.cast(end - low, tf.float32), low.dtype)]
 
     def _next(self, count: int) -> Tensor:
+        """Return the next `count` numbers that no operator has used."""
         self._used += count
         return tf.slice(self._drawn, [self._used - count], [count])
 

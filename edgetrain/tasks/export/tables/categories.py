@@ -1,7 +1,15 @@
 """Read a column of text as categories in an ONNX graph.
 
-The known spellings are looked up. Only the different texts that remain go through regular expressions,
-which accept other letter cases, spaces and spellings of numbers.
+An exported model can take a table's raw columns. `columns.py` calls `read_codes` to add the operators that turn a
+column's texts into *codes*, the numbers of its categories. They imitate `inputs/tables/spellings.py`, which reads the
+same texts for training. `values` are the task's categories, and `missing` are further texts that stand for a *gap*, a
+cell without a value.
+
+The known spellings are looked up. Only the different texts that remain go through regular expressions, which accept
+other letter cases, spaces and spellings of numbers. ONNX's expressions have the syntax of the library RE2.
+
+Nothing is computed here: a `Tensor` is the name of a value in the graph. `graph.apply` adds an ONNX operator, and
+`graph.store` a constant.
 """
 
 import re
@@ -17,16 +25,17 @@ from edgetrain.inputs.tables.cells import GAP
 from edgetrain.inputs.tables.spellings import UNKNOWN, find_codes, list_known_numbers, list_known_words
 from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
 
-#: In place of the code of a text that the look-up has not found.
+#: The code that the look-up gives a text that it does not have. The regular expressions then replace it.
 NOT_FOUND: Final = -1
 #: One of the characters that `str.split` takes for spaces, in the syntax of RE2.
 SPACE: Final = r"[\s\v\x1c-\x1f\x85\pZ]"
-#: The most categories in one expression, whose memory RE2 limits.
+#: The most categories that `_choose_code` gets at once, because RE2 limits the memory of one expression.
 MAX_ALTERNATIVES: Final = 127
 
 
 def read_codes(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing: Collection[str]) -> Tensor:
     """Return int64 [rows]: 0 for an unknown text, 1 for the first of the `values`, and `len(values) + 1` for a gap."""
+    # The look-up has the categories as they are spelled in the task, and two common spellings of a gap.
     spellings = [*dict.fromkeys(["", "nan", *values])]
     codes = graph.apply(
         "LabelEncoder",
@@ -46,7 +55,7 @@ def read_codes(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing
 def _match_spellings(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing: Collection[str]) -> Tensor:
     """Return the codes of texts that are not spelled as in the training data.
 
-    A word wins over a number, and that over a gap.
+    A text that matches in several ways gets the code of the word, or else of the number, or else that of a gap.
     """
     is_gap = _match(graph, texts, [GAP.pattern])
     codes = graph.apply("Where", is_gap, graph.store(len(values) + 1, np.int64), graph.store(UNKNOWN, np.int64))
@@ -59,9 +68,11 @@ def _match_spellings(graph: GraphWriter, texts: Tensor, values: Sequence[str], m
 
 
 def _choose_code(graph: GraphWriter, texts: Tensor, patterns: Mapping[int, Sequence[str]], otherwise: Tensor) -> Tensor:
-    """Return the code of the patterns that each text matches. No text may match those of two codes.
+    """Return for each text the code whose patterns it matches, or its entry in `otherwise` if it matches none.
 
-    Each expression finds one bit of a code's position, so 127 categories need seven of them.
+    `patterns` maps each code to its patterns. The codes get the positions 1, 2, 3 and so on. For each bit of a
+    position, one expression matches the patterns of all codes that have this bit set. So 127 codes need only seven
+    expressions. No text may match the patterns of two codes, because their bits would mix.
     """
     bits = len(patterns).bit_length()
     position = graph.store(0, np.int64)
@@ -85,7 +96,7 @@ def _match(graph: GraphWriter, texts: Tensor, patterns: Iterable[str]) -> Tensor
 
 
 def _list_word_patterns(values: Sequence[str], missing: Collection[str]) -> dict[int, list[str]]:
-    """Return the patterns of each code's words."""
+    """Return code -> the patterns of its words: its category, and for example other words for yes or for a gap."""
     patterns = defaultdict[int, list[str]](list)
     for word, code in list_known_words(values, missing).items():
         # The plain form of m² is m2, and RE2 does not take one for the other.
@@ -110,11 +121,12 @@ def _write_word_pattern(word: str) -> str:
 
 
 def _escape(character: str) -> str:
+    """Return a character as a literal for RE2: unchanged if it is a letter or a digit, otherwise by its number."""
     return character if character.isalnum() else f"\\x{{{ord(character):x}}}"
 
 
 def _list_number_patterns(values: Sequence[str], missing: Collection[str]) -> dict[int, list[str]]:
-    """Return the patterns of each code's numbers."""
+    """Return code -> the patterns of its numbers, so that for example `7.0` is read as the category `7`."""
     patterns = defaultdict[int, list[str]](list)
     for number, code in list_known_numbers(values, missing).items():
         patterns[code].append(_write_number_pattern(number))
@@ -123,6 +135,7 @@ def _list_number_patterns(values: Sequence[str], missing: Collection[str]) -> di
 
 def _write_number_pattern(number: float) -> str:
     """Return the pattern of a number: with any padding zeros and either decimal mark, or as Python prints it."""
+    # `fraction` is empty for a whole number. The result's second alternative covers an exponent, as in `1e-07`.
     whole, fraction = np.format_float_positional(abs(number)).split(".")
     if number == 0:
         return "[-+]?(?:0+(?:[.,]0*)?|[.,]0+)"
