@@ -2,6 +2,11 @@
 
 `cdk deploy` asks ECR for an image's tag before it builds one. This cloud never builds images:
 it runs the program in an image's build context, and copies the context when the tag is first requested.
+
+An *assembly* is the folder that `cdk synth` writes. Its *asset manifests* list the images, each with a tag and a *build
+context*: the folder with the Dockerfile and the files to copy. `EcrApi` reports every such image as present, so the CDK
+skips Docker. `sagemaker/image.py` later gets the context from `Images`, to run an endpoint or a training job. All other
+requests go to moto, the library that imitates AWS's APIs.
 """
 
 import hashlib
@@ -18,11 +23,14 @@ from localcloud.json_api import Refused, json_reply
 from localcloud.place import ACCOUNT, REGION
 from localcloud.wsgi import Application, Reply, Request, call
 
+#: The prefix of the header `x-amz-target`, before the operation's name.
 TARGET: Final = "AmazonEC2ContainerRegistry_V20150921."
 #: The CDK's repository for images, which `cdk bootstrap` creates.
 REPOSITORY: Final = f"cdk-hnb659fds-container-assets-{ACCOUNT}-{REGION}"
 REPOSITORY_URI: Final = f"{ACCOUNT}.dkr.ecr.{REGION}.amazonaws.com/{REPOSITORY}"
+#: The asset manifests within an assembly.
 ASSETS: Final = "**/*.assets.json"
+#: A kept image is a folder named by its tag. It has a copy of the build context, and a file with its other fields.
 CONTEXT: Final = "context"
 DESCRIPTION: Final = "image.json"
 
@@ -38,7 +46,10 @@ class Image:
 
 
 class Images:
-    """Images of assemblies. A requested image stays available as long as the folder `kept`."""
+    """Finds images in the assemblies, and keeps a copy of each requested one in the folder `kept`.
+
+    The copy stays available after its assembly is gone or has been overwritten. Thread-safe.
+    """
 
     def __init__(self, kept: Path, assemblies: Sequence[str]) -> None:
         """`assemblies` are glob patterns of absolute paths to assembly folders."""
@@ -47,7 +58,7 @@ class Images:
         self._lock = threading.Lock()
 
     def find(self, tag: str) -> Image | None:
-        """Return the image with a tag, or None if no assembly has it."""
+        """Return the image with a tag, or None if it is neither kept nor in an assembly."""
         with self._lock:
             return self._read(tag) or self._keep(tag)
 
@@ -56,6 +67,7 @@ class Images:
         return sorted(path.parent.name for path in self._kept.glob(f"*/{DESCRIPTION}"))
 
     def _read(self, tag: str) -> Image | None:
+        """Return the kept image with this tag, or None."""
         if not tag.isalnum():  # an assembly's tags are hashes, and other text could be a path
             return None
         folder = self._kept / tag
@@ -88,6 +100,7 @@ class Images:
             shutil.rmtree(scratch, ignore_errors=True)
 
     def _in_assemblies(self) -> Iterator[Image]:
+        """Yield the images of all assemblies that exist now."""
         for pattern in self._assemblies:
             for folder in sorted(Path("/").glob(pattern.removeprefix("/"))):
                 for file in sorted(folder.glob(ASSETS)):
@@ -114,7 +127,7 @@ def images_of(manifest: Path) -> Iterator[Image]:
 
 
 class EcrApi:
-    """Answers requests to ECR: repositories are moto's, images of assemblies are ours."""
+    """Answers DescribeImages for the CDK's repository from `images`, and passes all other requests to moto."""
 
     def __init__(self, moto: Application, images: Images) -> None:
         self._moto = moto
@@ -130,6 +143,7 @@ class EcrApi:
         return call(self._moto, request.environ)
 
     def _describe_images(self, parameters: Mapping[str, Any]) -> Reply:
+        """Answer DescribeImages. A request without `imageIds` gets all images that have been requested so far."""
         tags = [image_id.get("imageTag", "") for image_id in parameters.get("imageIds", [])] or self._images.tags()
         images = []
         for tag in tags:

@@ -1,4 +1,11 @@
-"""The errors of the cloud. Each has one sentence for the user, and most have a remedy."""
+"""The errors that the embedded cloud raises to whoever starts it, deploys to it or connects to it.
+
+Each has one sentence for the user, the `fact`, and most have a `remedy`. They are not the errors of AWS's APIs, which
+the services return as HTTP responses.
+
+A program that wraps the cloud may translate these errors by their class names, so a new or renamed class may need a
+counterpart there.
+"""
 
 
 class LocalCloudError(Exception):

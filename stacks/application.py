@@ -4,6 +4,10 @@ app.py calls `synthesise`, which reads the settings from the CDK's context (`-c 
 other assets, creates the stacks with `add_stacks`, and checks their templates. With a site's policy, the application is
 only that site's stack.
 
+The *target* is what the functions are packaged for: `aws`, or `host` for the embedded cloud. The *prefix* begins the
+names of all stacks, so that an account can have several deployments. The *mask keeper* is the second party of secure
+aggregation. *cdk-nag* checks the stacks against AWS's recommendations. docs/reference/settings.md lists all settings.
+
 Importing this module starts the CDK's Node.js process.
 """
 
@@ -50,7 +54,8 @@ from stacks.setup_settings import SetupSettings
 from stacks.site import SiteStack, read_site_policy
 from stacks.storage import StorageStack
 
-#: The CDK leaves this list of the context empty for `cdk list`, `bootstrap` and `destroy`.
+#: The context's key for the stacks whose assets are needed. The CDK's command line leaves that list empty for
+#: `cdk list`, `bootstrap` and `destroy`, and the key is missing if plain Python runs the application.
 BUNDLED_STACKS: Final = "aws:cdk:bundling-stacks"
 
 
@@ -100,7 +105,25 @@ def read_stack_prefix(app: App) -> str:
 @dataclass(frozen=True, kw_only=True)
 class ApplicationSettings:
     """The settings of all stacks.
+
     They are read before anything is built, so that a mistake ends a synthesis at once.
+
+    Attributes:
+        target: The platform for which functions and layers are packaged.
+        prefix: The beginning of the stacks' names.
+        own_key: Whether the data are encrypted with a customer-managed key.
+        sign_in_domain: The prefix of Cognito's sign-in domain, if the user has chosen one.
+        second_factor: Whether signing in requires a second factor.
+        serving: The settings of the SageMaker endpoints, and whether any are deployed.
+        central: The settings of central training.
+        keeper: Whether and where there is a mask keeper.
+        keep_updates_days: The days after which updates without noise are deleted; None keeps them.
+        recovery_days: The days for which deleted and replaced data and models can be restored, if any.
+        memory: The memory of the functions that hold a whole model.
+        edge: The settings of the API.
+        web: The settings of the web app's site.
+        observability: The settings of the stack with the alarms.
+        setup: What the deployment fills itself with, and its first operator.
     """
 
     target: Target
@@ -173,6 +196,7 @@ def add_stacks(
     storage_stack = StorageStack(
         app, f"{prefix}EdgetrainStorage", own_key=settings.own_key, recovery_days=settings.recovery_days
     )
+    # The settings that were given become outputs of this stack, so that they can be read from a deployment.
     record_settings(storage_stack)
     storage = storage_stack.storage
     identity = IdentityStack(
@@ -245,7 +269,8 @@ def add_stacks(
         edge=edge,
         endpoints=endpoints,
     )
-    # Each of these is the last stack of a deployment that `edgetrain setup` can finish.
+    # A user may deploy only up to the federated, the edge or the observability stack. So each of these has an output
+    # with the command that finishes such a deployment.
     CfnOutput(federated, NEXT_STEP, value=make_setup_command(prefix))
     command = make_setup_command(prefix, operator="NAME")
     if setup_files is not None:
@@ -258,8 +283,8 @@ def add_stacks(
 def synthesise() -> None:
     """Write the cloud assembly to the folder that the CDK's command line expects, or to cdk.out/."""
     app = make_app()
-    # A policy makes this the application of a site, to which the operator's kept settings do not apply.
     target = read_target(app)
+    # A policy makes this the application of a site, to which the operator's kept settings do not apply.
     policy = read_site_policy(app.node, target)
     if policy is None:
         # This adds the settings that `edgetrain deploy` has kept to the context, so it must precede reading them.
@@ -274,6 +299,7 @@ def synthesise() -> None:
         archives = build_layers(settings.target, PROJECT)
         setup_files = _build_setup_files(app, settings.setup)
         add_stacks(app, settings, archives=archives, artifacts=artifacts, setup_files=setup_files)
+    # This writes the templates, and refuses whatever AWS would refuse in them during the deployment.
     check_assembly(Path(app.synth().directory))
     if policy is None:
         _advise_on_stacks(app, settings.prefix)
@@ -297,6 +323,7 @@ def _advise_on_stacks(app: App, prefix: str) -> None:
     It is printed for a named stack as well, because an application cannot see whether one was named.
     """
     may_deploy = bool(app.node.try_get_context(BUNDLED_STACKS))
+    # `edgetrain deploy` sets this variable, and needs no advice.
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:
         sys.stderr.write(
             f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. "

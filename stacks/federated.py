@@ -1,4 +1,8 @@
-"""The stack of federated training. It owns no data and can be deleted at any time."""
+"""The stack of federated training. It owns no data and can be deleted at any time.
+
+The construct `Rounds` (`edgetrain/deployment/constructs/rounds.py`) creates all its resources. `application.py` creates
+this stack, and passes it to the stacks of the API and of observability, which read its attributes.
+"""
 
 from pathlib import Path
 
@@ -31,10 +35,20 @@ class FederatedStack(Stack):
     ) -> None:
         """Create the resources.
 
-        `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs.
+        Args:
+            scope: The application.
+            construct_id: The stack's name.
+            storage: The buckets and the state table, which belong to the storage stack.
+            target: The functions' Python runtime and processor architecture.
+            archives: The zip files of the Lambda layers.
+            mask_keeper: The ARN of the mask keeper's function, which secure aggregation needs.
+            keep_updates_days: The days after which updates without noise are deleted; None keeps them.
+            memory: The memory of the functions that hold a whole model.
+            lambdas: The folder with the functions' handlers.
         """
         super().__init__(scope, construct_id, description="Edgetrain: federated training")
-        # The id `Default` does not become part of logical ids.
+        # The id `Default` does not become part of logical ids, so the resources are named as if they were the stack's
+        # own. A changed logical id would make CloudFormation replace its resource.
         rounds = Rounds(
             self,
             "Default",
@@ -50,5 +64,6 @@ class FederatedStack(Stack):
         self.state_machine = rounds.state_machine
         self.mask_keeper = mask_keeper
         self.memory = memory
+        # Commands find the state machine through these outputs.
         for name, value in rounds.outputs().items():
             CfnOutput(self, name, value=value)

@@ -1,4 +1,9 @@
-"""The hyperparameters of the central trainer. SageMaker passes them as a map of strings."""
+"""The hyperparameters of a central training's job. SageMaker passes them as a map of strings.
+
+StartTraining derives them from the training's input (`edgetrain/server/central/start_training.py`), and SageMaker
+writes them into the job's `hyperparameters.json`. `train.py` reads that file with `read_hyperparameters`, and pydantic
+converts the strings to the fields' types. For `edgetrain train --local`, `local.py` makes the map with `as_strings`.
+"""
 
 import json
 from collections.abc import Mapping
@@ -30,7 +35,8 @@ class Hyperparameters(BaseModel):
     model: Annotated[str | None, BeforeValidator(_unquote)] = None
     epochs: int = Field(default=40, ge=1, le=10_000)
     batch_size: int = Field(default=32, ge=1, le=65_536)
-    # `exclude_if` leaves a default out of the dump, which goes into the manifest and into the hash of checkpoints.
+    #: `adam` or `muon`. `exclude_if` leaves the default out of `model_dump`, whose result goes into the manifest, and
+    #: into the hash that shows whether a checkpoint is of the same settings.
     optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquote)] = Field(
         default="adam", exclude_if=lambda name: name == "adam"
     )
@@ -46,11 +52,12 @@ class Hyperparameters(BaseModel):
     tune_backbone: bool = False
     #: Fraction of the training examples that is used for validation, unless there is a channel `validation`.
     validation_share: float = Field(default=0.1, gt=0, lt=1)
-    #: Epochs without a better validation loss until training stops, and the best epoch is kept.
-    #: 0: the last one is kept.
+    #: Training stops after this many epochs without a better validation loss, and keeps the best epoch.
+    #: With 0, it runs all epochs and keeps the last.
     patience: int = Field(default=8, ge=0)
     seed: int = Field(default=7, ge=0, lt=2**31)
-    #: SageMaker stops the job after this time. The job ends by itself before, with its best epoch.
+    #: The time limit for training. After the first epoch, the job begins none that would end later.
+    #: StartTraining gives SageMaker a later limit, because a job that SageMaker stops has failed.
     max_seconds: int | None = Field(default=None, ge=1)
 
 
@@ -79,7 +86,7 @@ def as_strings(values: Mapping[str, object]) -> dict[str, str]:
 
 
 def _describe_first_error(error: ValidationError) -> str:
-    """Describe the first error."""
+    """Return a sentence that names the first invalid hyperparameter, and says what is wrong with it."""
     first = error.errors()[0]
     name = ".".join(str(part) for part in first["loc"])
     if first["type"] == "extra_forbidden":

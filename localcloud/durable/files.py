@@ -1,4 +1,9 @@
-"""The file operations that make data durable, in one class. Tests replace it to observe their order."""
+"""The file operations that make data durable, in one class. Tests replace it to observe their order.
+
+*Durable* data survive a crash or a power loss. To replace a file durably, a caller writes it under another name, and
+then calls `sync`, `replace` and `sync_folder`, in this order. The callers are `store.py`, `starts.py` and
+`s3/blobs.py`.
+"""
 
 import os
 import sqlite3
@@ -11,6 +16,7 @@ class Files:
     def write(self, handle: int, piece: bytes) -> None:
         """Write all bytes to an open file."""
         view = memoryview(piece)
+        # `os.write` may write only a part, and returns how many bytes it has written.
         while view:
             view = view[os.write(handle, view) :]
 
@@ -23,7 +29,7 @@ class Files:
         source.replace(target)
 
     def sync_folder(self, folder: Path) -> None:
-        """Return once the names in a folder are on disk."""
+        """Return once the names in a folder are on disk. Until then, a power loss may undo a rename."""
         _sync(folder)
 
     def unlink(self, path: Path) -> None:
@@ -36,6 +42,7 @@ class Files:
 
 
 def _sync(path: Path) -> None:
+    """Wait until a file or a folder is on disk. `fsync` covers all writes to it, through whichever handle."""
     handle = os.open(path, os.O_RDONLY)
     try:
         os.fsync(handle)

@@ -1,12 +1,20 @@
-"""Cross-origin headers and preflight responses of the gateway."""
+"""Compute the headers for cross-origin requests (CORS), as API Gateway does for an HTTP API.
+
+A browser lets a page read a response from another *origin* (scheme, host and port) only if the response's headers allow
+the page's origin. Before many requests, it first asks with a *preflight* request, whose method is OPTIONS.
+
+`gateway.py` calls these functions. `Cors` is the API's configuration, and `origin` is the request's header of that
+name, or empty. A request from an origin that is not allowed is still answered, but without these headers.
+"""
 
 from collections.abc import Mapping
 from typing import Final
 
 from localcloud.http_api.definition import Cors
 
+#: The beginning of the names of all CORS headers.
 PREFIX: Final = "access-control-"
-#: Patterns that allow any origin with a scheme.
+#: Entries of a configuration's origins that allow every origin with that scheme.
 SCHEMES: Final = ("http://*", "https://*")
 
 
@@ -24,7 +32,7 @@ def allowed_origin(cors: Cors, origin: str) -> str | None:
 
 
 def reply_headers(cors: Cors | None, origin: str) -> dict[str, str]:
-    """Return the CORS headers of a response to a page of `origin`, which may be empty."""
+    """Return the CORS headers of a response; none without a configuration, or if `origin` is not allowed."""
     allowed = None if cors is None else allowed_origin(cors, origin)
     if cors is None or allowed is None:
         return {}
@@ -37,7 +45,11 @@ def reply_headers(cors: Cors | None, origin: str) -> dict[str, str]:
 
 
 def preflight_headers(cors: Cors, origin: str, asks: str) -> dict[str, str]:
-    """Return the headers of a preflight response. `asks` is the request's `access-control-request-method`."""
+    """Return the headers of a preflight response; none if `origin` is not allowed.
+
+    `asks` is the request's `access-control-request-method`. If it is empty, the request is not a preflight, and gets
+    none either. The method is not checked here: the browser compares it with the allowed ones.
+    """
     if not asks:
         return {}
     headers = reply_headers(cors, origin)

@@ -3,6 +3,14 @@
 A request is matched to a route, counted against its rate limit, authorised, and passed to the route's function. Each of
 these steps may end it with the gateway's own response, by raising `_Ended`. CORS headers and the access log are added
 in either case.
+
+`cloud.py` gives `HttpApis.answer` the requests below `PREFIX`, and a CloudFront distribution calls `answer_host`.
+*Unsigned* means without an AWS signature. The other terms are API Gateway's. A *stage* is a deployed version of an API,
+and a *route* is a method with a path. A route's *integration* names its Lambda function, and its *authorizer* checks
+the caller, by a JWT or by another function. A `Call` is the request without its body, and the *event* is the JSON that
+the function gets.
+
+A request passes through `answer_host`, `_reply`, `_routed`, `_served` and `_invoked`, each of which calls the next.
 """
 
 import json
@@ -38,16 +46,19 @@ logger = logging.getLogger(__name__)
 
 #: Path prefix of the APIs: `/_api/ID`, followed by the path on the API's own host in AWS.
 PREFIX: Final = f"{APIS}/"
+#: A regular expression for all these paths, which the cloud serves without asking for a signature.
 PUBLIC: Final = rf"{PREFIX}[\s\S]*"
 #: Maximum number of functions that run for requests at once, including those whose request has timed out.
 INVOCATIONS: Final = 512
 #: Maximum number of concurrent requests, like an account's limit for functions; others receive 503 immediately.
 #: Each holds one of the server's threads, and the remaining ones serve the functions' own requests.
 WAITING: Final = THREADS // 2
-# How much of a function's error is quoted in the logs, and how much of an oversized body is read at most (`_read`).
+#: How much of a function's error is quoted in the logs.
 REASON_CHARACTERS: Final = 1000
+#: `_read` stops reading an oversized body after this many bytes.
 DISCARDED_BYTES: Final = 64 * limits.MIB
 
+#: Gets an API's id and a request's path. Returns the stage with the rest of the path, or None.
 FindStage = Callable[[str, str], tuple[Stage, str] | None]
 
 
@@ -58,7 +69,10 @@ class Invoker(Protocol):
 
 
 class _Ended(Exception):
-    """The gateway itself answers, with this status."""
+    """Ends a request with the gateway's own response of this status.
+
+    The `reason` goes only to the logs. The client gets API Gateway's standard message for the status.
+    """
 
     def __init__(self, status: int, reason: str = "", headers: Mapping[str, str] | None = None) -> None:
         super().__init__(reason)
@@ -69,7 +83,11 @@ class _Ended(Exception):
 
 @dataclass
 class _Progress:
-    """Facts about a request that become known while it is answered, for the access log."""
+    """Facts about a request that become known while it is answered, for the access log.
+
+    `match` has its route, and `caller` what the authorizer knows of the caller. `values` are further variables of the
+    log's format, by their names after `$context.`.
+    """
 
     match: Match | None = None
     caller: Mapping[str, Any] = field(default_factory=dict)
@@ -101,6 +119,7 @@ class HttpApis:
         self._policy = policy
         self._throttles = throttles or Throttles()
         self._request_slots = BoundedSemaphore(WAITING)
+        # Functions run in these threads, so that a request can time out while its function continues.
         self._threads = ThreadPoolExecutor(INVOCATIONS, thread_name_prefix="http-api")
         self._authorizers = LambdaAuthorizers(self._run, policy, require_role)
 
@@ -143,6 +162,7 @@ class HttpApis:
     # --- one request
 
     def _reply(self, call: Call, request: Request, stage: Stage, path: str, progress: _Progress) -> Reply:
+        """Return the function's response or the gateway's own, with the CORS headers. `path` is without the stage."""
         settings = stage.definition.cors
         try:
             reply = self._routed(call, request, stage, path, progress)
@@ -164,6 +184,7 @@ class HttpApis:
         return _finished(reply, call, cors.reply_headers(settings, call.headers.get("origin", "")))
 
     def _routed(self, call: Call, request: Request, stage: Stage, path: str, progress: _Progress) -> Reply:
+        """Check the request's size, find its route, apply the limits on rate and concurrency, and serve it."""
         _check_size(call, request)
         match = progress.match = select(stage.definition, call.method, path)
         if match is None:
@@ -202,6 +223,11 @@ class HttpApis:
         return self._invoked(integration, json.dumps(event, separators=(",", ":")).encode(), progress)
 
     def _authorised(self, asked: Asked, request: Request, progress: _Progress) -> Admitted | None:
+        """Return the caller whom the route's authorizer has admitted, or None if the route is open to all.
+
+        Raises:
+            _Ended: the authorizer has refused the request, or its kind is not supported.
+        """
         route = asked.match.route
         if route.authorization == "NONE":
             return None
@@ -226,7 +252,9 @@ class HttpApis:
         raise _Ended(500, f"route {route.key.text} is authorised by {route.authorization}, which is not supported")
 
     def _check_permission(self, call: Call, route: Route, integration: Integration) -> None:
+        """Raise `_Ended` with 500 unless the function's resource policy lets this route invoke it."""
         key = route.key
+        # `$default` is the route that takes whatever no other route matches. It has no method and no path.
         if key.text == DEFAULT:
             sources = [source_arn(call.api_id, call.stage, DEFAULT, "")]
         else:
@@ -237,6 +265,7 @@ class HttpApis:
             raise _Ended(500, f"API Gateway does not have the permission to invoke {integration.function}")
 
     def _invoked(self, integration: Integration, event: bytes, progress: _Progress) -> Reply:
+        """Invoke the function, and convert its answer into a response. Any failure is raised as `_Ended`."""
         started = time.perf_counter()
         try:
             result = self._run(integration.function, event, integration.timeout_seconds)
@@ -262,7 +291,7 @@ class HttpApis:
     def _run(self, function: str, event: bytes, seconds: float) -> Result:
         """Invoke a function and wait for the given time.
 
-        Raises `InvocationError`, or `TimeoutError` while the function continues.
+        Raises `InvocationError`, or `Late` (a `TimeoutError`) while the function continues.
         """
         running = self._threads.submit(self._executor.invoke, function, event)
         try:
@@ -318,5 +347,6 @@ def _read(request: Request) -> bytes:
 
 
 def _finished(reply: Reply, call: Call, more: Mapping[str, str] | None) -> Reply:
+    """Return a response with the request's id and `more` headers, and without its body if the method is HEAD."""
     body = () if call.method == "HEAD" else reply.body
     return replace(reply, headers={**reply.headers, **(more or {}), "apigw-requestid": call.request_id}, body=body)

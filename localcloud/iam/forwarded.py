@@ -1,6 +1,12 @@
-"""The caller of a request that another account forwards: its principal and its policies, in a header.
+"""Pass the caller of a request to another account in a header: its principal and its policies.
 
-The account that owns the resource can then evaluate both sides, also for permissions that turn out to be needed later.
+Each account of the embedded cloud is a process of its own. A request for another account's function or bucket is
+authenticated by the caller's account, which then forwards it with `headers_for` (`accounts/forwarding.py`). In the
+account that owns the resource, `authoriser.py` reads the caller with `forwarded_caller`.
+
+Access across accounts needs the permission of both sides: the caller's policies, and the resource's. The policies
+themselves are sent, and not a decision, so the owning account can also evaluate permissions that turn out to be needed
+while it handles the request.
 """
 
 import json
@@ -15,14 +21,17 @@ from localcloud.iam.principals import Principal
 from localcloud.wsgi import Request
 
 HEADER: Final = "x-localcloud-caller"
-#: The beginning of a forwarded request's Authorization header.
-#: Only this machine's processes can send it (`nearby/doors.py`), and they could act as the administrator anyway.
+#: The beginning of a forwarded request's Authorization header, which is trusted without a check. Only this machine's
+#: processes can send it, because `nearby/doors.py` lets no signed request in from the network. These processes could
+#: act as the administrator anyway.
 SIGNED: Final = "AWS4-HMAC-SHA256 Credential=localcloud-forwarded/"
 
 
 def headers_for(caller: Caller, service: str, region: str) -> dict[str, str]:
     """Return the headers that identify the caller to another account."""
     permissions = caller.permissions
+    # `via` is the AWS service that calls on the principal's behalf, if any. The last three are the principal's own
+    # policies, its permissions boundary, and its session policies.
     described = {
         "principal": asdict(caller.principal),
         "via": caller.via,
@@ -47,6 +56,7 @@ def forwarded_caller(request: Request) -> Caller:
 
 @lru_cache(maxsize=64)
 def _caller(text: str) -> Caller:
+    """Parse the header's JSON. The result is cached, because a caller sends the same policies with each request."""
     described = json.loads(text)
     permissions = Permissions(
         _policy(described["identity"]),
@@ -65,4 +75,5 @@ def _written(policy: Policy) -> list[tuple[Any, ...]]:
 
 
 def _policy(statements: list[list[Any]]) -> Policy:
+    """Rebuild a policy from the result of `_written`."""
     return Policy(read_statement(*statement) for statement in statements)

@@ -2,6 +2,13 @@
 
 A `Fleet` has one `Replica` for each instance, or a single one for a serverless endpoint. A replica's thread starts a
 container, and replaces it whenever it ends. Requests go to the ready containers in turn.
+
+A `Container` is a local process that serves the model over HTTP. It is *ready* once it answers SageMaker's health
+check. `endpoints.py` creates a fleet and calls `await_in_service`. It answers each request with `ask` inside
+`reserved`, and calls `drain` when the endpoint is deleted or gets another configuration.
+
+A fleet and its replicas share one condition, `changed`. It guards the replicas' states and the number of active
+requests, and wakes the threads that wait for them.
 """
 
 import logging
@@ -25,13 +32,13 @@ from localcloud.sagemaker.container import (
 
 logger = logging.getLogger(__name__)
 
-#: Timeout for a container's start in seconds, and number of attempts for its first start (its port may
-#: have been taken).
+#: How long a container may take to become ready.
 START_SECONDS: Final = 120.0
+#: The attempts at a replica's first start. One may fail only because another process has taken its port.
 FIRST_STARTS: Final = 2
 #: Seconds between restarts of a container that ends repeatedly.
 BACK_OFF_SECONDS: Final = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0)
-#: After this time in seconds, a container counts as started successfully.
+#: A container that has run for this long is replaced without a pause, and the pauses begin anew.
 SETTLED_SECONDS: Final = 30.0
 #: Seconds to wait for the end of a container that broke a connection.
 ENDING_SECONDS: Final = 0.2
@@ -62,7 +69,7 @@ class Replica:
         self._thread.start()
 
     def stop(self, seconds: float) -> None:
-        """Stop the container without a replacement."""
+        """Stop the container without a replacement. It has `seconds` to end by itself before it is killed."""
         self._stopped.set()
         container = self.container
         if container is not None:
@@ -72,6 +79,7 @@ class Replica:
             self.container.close(seconds)
 
     def _supervise(self) -> None:
+        """Run the replica's thread. If the first container fails, `failure` is set and the thread ends."""
         try:
             if self._come_up():
                 self._stay_up()
@@ -93,6 +101,7 @@ class Replica:
     def _start_and_wait(self) -> str | None:
         """Start a container and wait until it is ready. Return a reason if it fails, else None."""
         container = self.container = self._start()
+        # The function lets the wait end early if the replica is stopped.
         reason = await_ready(container, START_SECONDS, lambda: not self._stopped.is_set())
         if reason is None:
             self._set_state(is_ready=True)
@@ -136,6 +145,7 @@ class Fleet:
     def __init__(self, start: Starts, *, size: int, most: int | None, after: Callable[[], None]) -> None:
         """Start `size` containers. `after` is called when all have ended."""
         self._changed = threading.Condition()
+        # Counts the requests, for the round robin.
         self._turns = count()
         self._most = most
         self._after = after
@@ -179,9 +189,11 @@ class Fleet:
     def ask(self, headers: dict[str, str], body: bytes) -> Answer:
         """Send a request to a container. Repeat it once if the container ended before it answered.
 
+        A request that has not reached a container is repeated until the deadline.
+
         Raises:
             TimedOut: no response within SageMaker's 60 seconds.
-            Broken: the container ended twice.
+            Broken: two attempts have reached a container, and got no response.
         """
         deadline = time.monotonic() + limits.SAGEMAKER_MODEL_SECONDS
         breaks = 0
@@ -197,6 +209,7 @@ class Fleet:
                 breaks += 1
                 if breaks > 1:
                     raise
+                # If the container has ended, the second attempt must not go to it again.
                 if container.ends_within(ENDING_SECONDS):
                     self._mark_not_ready(container)
 
@@ -208,7 +221,7 @@ class Fleet:
                     replica.is_ready = False
 
     def _next(self, deadline: float) -> Container:
-        """Return the next ready container, or wait for one."""
+        """Return the next ready container in turn, or wait for one. Raises `TimedOut` at the `deadline`."""
         with self._changed:
             while True:
                 ready = [
@@ -222,13 +235,13 @@ class Fleet:
                     raise TimedOut
 
     def drain(self) -> None:
-        """Wait for the current requests, then stop."""
+        """Wait for the current requests, at most for SageMaker's time limit of one request, and then stop."""
         with self._changed:
             self._changed.wait_for(lambda: self._active_requests == 0, limits.SAGEMAKER_MODEL_SECONDS)
         self.stop()
 
     def stop(self, seconds: float = GRACE_SECONDS) -> None:
-        """Stop all containers. A second call waits for the first."""
+        """Stop all containers, and kill those that take more than `seconds`. A second call waits for the first."""
         with self._stopping:
             if self.is_stopped:
                 return

@@ -1,4 +1,16 @@
-"""A validated state machine with compiled paths and templates."""
+"""The data classes of a validated state machine, with compiled paths and templates.
+
+`reading_states.py` and the other modules `reading_...` build a `Machine` from a definition in the Amazon States
+Language, and the rest of this package executes it. Each type of state in that language has a class of its name here.
+
+A `Path` is a compiled JSONPath, which selects from a state's data or from the *context object* (`$$`), which describes
+the execution. A `Template` is JSON with computed fields, and an `Expression` is a path or a call of an intrinsic
+function. A field of a type such as `int | Path` is a constant, or a path that gives the value when the state runs, as
+with TimeoutSeconds and TimeoutSecondsPath.
+
+A state's data pass through `input_path`, `parameters`, the state's own work, `selector`, `result_path` and
+`output_path`, as far as the state has them.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -8,6 +20,7 @@ from localcloud.stepfunctions.intrinsics import Expression
 from localcloud.stepfunctions.paths import Path
 from localcloud.stepfunctions.templates import Template
 
+#: The `service` of a `Resource` that is an activity: work that an outside worker polls for.
 ACTIVITY: Final = "activity"
 #: Evaluates a choice's rule for a state's data and the context object.
 Condition = Callable[[Any, Any], bool]
@@ -31,7 +44,10 @@ class Retrier:
 
 @dataclass(frozen=True, kw_only=True)
 class Catcher:
-    """An entry of `Catch`. With `result_path` None, the error is dropped and the input is passed on."""
+    """An entry of `Catch`: after one of these `errors`, the flow continues with the state `next`.
+
+    The error is put into the state's input at `result_path`. With None, it is dropped and the input is passed on.
+    """
 
     errors: tuple[str, ...]
     next: str
@@ -40,7 +56,11 @@ class Catcher:
 
 @dataclass(frozen=True, kw_only=True)
 class State:
-    """The common fields of all states. `next` None ends the flow. A path of None (`null`) gives an empty object."""
+    """The common fields of all states.
+
+    `kind` is the state's Type. `next` None ends the flow. A path of None stands for the definition's `null`, and gives
+    an empty object. A path that the definition leaves out is `$`.
+    """
 
     name: str
     kind: str
@@ -106,8 +126,8 @@ class Pass(Working):
 class Resource:
     """The target of a task: a service action (`arn:aws:states:::dynamodb:putItem`), a function or an activity.
 
-    `arn` is set for a function or an activity. `pattern` is "" (the response is the result), "sync", "sync:2" or
-    "waitForTaskToken".
+    `arn` is set for a function or an activity. `pattern` says when the state ends: "" with the call's response, "sync"
+    and "sync:2" when the job or execution that it has started ends, and "waitForTaskToken" when its token comes back.
     """
 
     service: str
@@ -122,7 +142,7 @@ class Resource:
 
     @property
     def events(self) -> str:
-        """Return the prefix of the names of its events."""
+        """Return the prefix of the names of its events in an execution's history, as in `TaskScheduled`."""
         if self.arn is None:
             return "Task"
         return "Activity" if self.service == ACTIVITY else "LambdaFunction"
@@ -135,7 +155,7 @@ class Resource:
 
 @dataclass(frozen=True, kw_only=True)
 class Task(Working):
-    """Calls a service. Times in seconds are constants or paths."""
+    """Calls a service. `timeout` limits the whole call, and `heartbeat` the time between two heartbeats, in seconds."""
 
     resource: Resource
     timeout: int | Path | None
@@ -185,7 +205,10 @@ class ItemBatcher:
 
 @dataclass(frozen=True, kw_only=True)
 class Map(Working):
-    """Runs its processor for each item. Numbers are constants or paths."""
+    """Runs its `processor` for each item of the array at `items_path`. The result is the array of their outputs.
+
+    `item_selector` is the template that makes the processor's input for an item.
+    """
 
     processor: Flow
     items_path: Path
@@ -196,7 +219,11 @@ class Map(Working):
 
 @dataclass(frozen=True, kw_only=True)
 class DistributedMap(Map):
-    """A map that runs each item as a separate execution. `label` is part of their state machine's name."""
+    """A map that runs each item, or each batch of items, as a separate execution.
+
+    `label` is part of the name of their state machine. With a `reader`, the items come from S3. The two tolerances
+    say how many items may fail before the map does.
+    """
 
     label: str
     reader: ItemReader | None
@@ -207,7 +234,7 @@ class DistributedMap(Map):
 
 @dataclass(frozen=True, kw_only=True)
 class Machine:
-    """A complete definition."""
+    """A complete definition. `timeout` limits a whole execution, in seconds."""
 
     flow: Flow
     timeout: int | None

@@ -5,6 +5,10 @@ indexes it, so that `$.a[0]` of `{"a": 7}` is 7, and supports neither `=~` nor `
 
 A path of names and single indexes is *definite*: it has one value or fails.
 Any other path (`*`, `..`, slices, filters, several indexes) returns a list of matches, which may be empty.
+
+`path_syntax.py` parses a path into *segments*, one for each step down: `$.a[0]` has `Name("a")` and `Index(0)`. This
+module applies them to JSON values, which it calls *nodes*. States read with `Path.find`, and store their result at
+their ResultPath with `Path.put`. The *context* is the object that describes the execution.
 """
 
 from collections.abc import Iterator
@@ -30,7 +34,7 @@ from localcloud.stepfunctions.scanning import SyntaxProblem
 
 @dataclass(frozen=True)
 class Path:
-    """A compiled path. `text` is the original text."""
+    """A compiled path. `text` is the original text, and `of_context` says whether that begins with `$$`."""
 
     text: str
     of_context: bool
@@ -74,6 +78,7 @@ class Path:
 
 
 def _follow(node: Any, segments: tuple[Segment, ...]) -> Any:
+    """Return the value at the end of a definite path's segments, or raise `PathNotFound`."""
     for segment in segments:
         try:
             if type(segment) is Name:
@@ -86,11 +91,12 @@ def _follow(node: Any, segments: tuple[Segment, ...]) -> Any:
 
 
 def _missing(segment: Segment) -> Any:
+    """Raise `PathNotFound`. It is a function so that a conditional expression can raise."""
     raise PathNotFound(str(segment))
 
 
 def _each(nodes: Iterator[Any], segment: Segment, root: Any) -> Iterator[Any]:
-    """List the matches of `segment` in every node."""
+    """Yield the matches of `segment` in every node. `root` is the state's data, to which `$` in a filter refers."""
     for node in nodes:
         match segment:
             case Name() | Index():
@@ -113,6 +119,7 @@ def _each(nodes: Iterator[Any], segment: Segment, root: Any) -> Iterator[Any]:
                     # On an object, a filter tests the object itself, not its fields.
                     yield node
             case Descend(inner):
+                # `..` applies the segment after it at every depth.
                 for below in _and_below(node):
                     yield from _each(iter((below,)), inner, root)
 
@@ -134,7 +141,11 @@ def _and_below(node: Any) -> Iterator[Any]:
 
 
 def _placed(document: Any, segments: tuple[Segment, ...], value: Any, text: str) -> Any:
-    """Return a copy of `document` with `value` at the path. The original is shared between states, and stays."""
+    """Return a copy of `document` with `value` at the path, whose `text` is for messages.
+
+    States share the original, so it is not changed: only the objects and arrays along the path are copied. A missing
+    field is created, but an array's element has to exist.
+    """
     if not segments:
         return value
     segment = segments[0]
@@ -171,6 +182,8 @@ def compile_path(text: str) -> Path:
 
 def parse_path(parser: PathParser) -> Path:
     """Parse the path at the parser's position, and stop after it.
+
+    This is also for a path within a longer text, such as an argument of an intrinsic function.
 
     Raises:
         SyntaxProblem: as in `compile_path`.

@@ -1,4 +1,13 @@
-"""CloudFormation's providers for CloudFront: distributions, their access to buckets, and their response headers."""
+"""CloudFormation's providers for CloudFront: distributions, their access to buckets, and their response headers.
+
+A *provider* creates, updates and deletes the resources of one type when a stack is deployed (`Provider` in
+`resources.py`). Its `kind` is the type, and `properties` are those that it supports. For all three types, `named_by`
+and `immutable` are empty: no property names the resource, and no change replaces it.
+
+`Declared` is a resource as the template wants it, with a generated `name`, from which its id is derived. `Resource` is
+the record of an existing one. `Made` has the value of `Ref`, and the attributes for `Fn::GetAtt`. `cloud.py` passes in
+`Distributions`, from which this cloud's CloudFront serves its requests.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -39,7 +48,8 @@ class DistributionProvider:
     def _create_or_update(self, identity: str, domain: str, declared: Declared) -> Made:
         config: Mapping[str, Any] = declared.properties["DistributionConfig"]
         distribution = read_distribution(identity, domain, config)
-        # moto's record answers CloudFront's API, and ours serves the viewers.
+        # A distribution is recorded twice. moto, the library that imitates AWS's APIs, answers calls of CloudFront's
+        # API from its record, and `Distributions` serves the browsers' requests.
         api.register(identity, domain, config, reference=declared.name)
         self._distributions.keep(distribution)
         return Made(identity, {"Id": identity, "DomainName": domain})
@@ -66,7 +76,7 @@ class OriginAccessControlProvider:
         return Made(identity, {"Id": identity})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
-        # Only its check of the settings is wanted.
+        # `create` stores nothing, and is called only because it checks the settings.
         self.create(declared)
         return Made(resource.physical_id, resource.attributes)
 
@@ -75,7 +85,7 @@ class OriginAccessControlProvider:
 
 
 class ResponseHeadersPolicyProvider:
-    """`AWS::CloudFront::ResponseHeadersPolicy`."""
+    """`AWS::CloudFront::ResponseHeadersPolicy`: the headers that a distribution adds to its responses."""
 
     kind = "AWS::CloudFront::ResponseHeadersPolicy"
     named_by = ""

@@ -1,4 +1,12 @@
-"""`AWS::DynamoDB::GlobalTable`, which the CDK's `TableV2` creates. The cloud has a single region."""
+"""The provider of `AWS::DynamoDB::GlobalTable`, which the CDK's `TableV2` creates.
+
+A global table has a replica in each of its regions. This cloud has a single region, so the provider converts the
+properties into those of an ordinary `AWS::DynamoDB::Table`, and leaves the work to `TypeProvider`. That class manages
+resources by a `ResourceType`: a *row* of `TABLE`, which lists a type's API calls and is not a DynamoDB table.
+`__init__.py` registers the provider with the row `GLOBAL_TABLE`.
+
+`Declared` is a resource as the template wants it, and `Resource` the record of an existing one.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -10,13 +18,15 @@ from localcloud.cloudformation.resources import Declared, Made, Resource
 from localcloud.loopback import Loopback
 from localcloud.place import REGION
 
-#: Properties that both types share, and properties that a global table has for each region.
+#: The properties that a global table and an ordinary one both have at the top level.
 SHARED: Final = (
     *("TableName", "AttributeDefinitions", "KeySchema", "BillingMode", "GlobalSecondaryIndexes"),
     *("LocalSecondaryIndexes", "StreamSpecification", "SSESpecification", "TimeToLiveSpecification"),
 )
+#: The properties of an ordinary table that a global table has in each entry of its `Replicas`.
 REGIONAL: Final = ("DeletionProtectionEnabled", "PointInTimeRecoverySpecification", "TableClass", "Tags")
 (_TABLE,) = (row for row in TABLE if row.kind == "AWS::DynamoDB::Table")
+#: The ordinary table's row, under the global table's type.
 GLOBAL_TABLE: Final = replace(_TABLE, kind="AWS::DynamoDB::GlobalTable")
 
 
@@ -25,6 +35,7 @@ class GlobalTableProvider(TypeProvider):
 
     def __init__(self, row: ResourceType, clients: Loopback) -> None:
         super().__init__(row, clients)
+        # A template may have these properties, and not those of the ordinary table's row.
         self.properties = frozenset({*SHARED, "Replicas"})
 
     def create(self, declared: Declared) -> Made:
@@ -40,7 +51,7 @@ class GlobalTableProvider(TypeProvider):
 
 
 def _as_table(properties: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the properties of the table in this region.
+    """Convert a global table's properties into those of an ordinary table in this cloud's region.
 
     Raises:
         ValueError: the table has replicas in other regions, or provisioned capacity.

@@ -1,4 +1,11 @@
-"""Parse a CreateTrainingJob request, and reject features that the embedded cloud lacks."""
+"""Parse a CreateTrainingJob request, and reject features that the embedded cloud lacks.
+
+`api.py` calls `read_plan` to check a request, and `job.py` to get the `Plan` by which the job runs.
+
+A *channel* is one named input of a job, which SageMaker provides as a folder below `/opt/ml`. A job's *checkpoints* are
+a folder that is kept in S3, so that it can continue after an interruption. A *spot* job runs on spot instances, and may
+have to wait for one.
+"""
 
 import re
 from collections.abc import Mapping
@@ -9,9 +16,12 @@ from urllib.parse import urlsplit
 
 #: Folder of the job's data in a container.
 OPT_ML: Final = PurePosixPath("/opt/ml")
+#: SageMaker's default folder for checkpoints.
 CHECKPOINTS: Final = "/opt/ml/checkpoints"
+#: The supported input modes, in which the job sees files, and the supported ways to name a channel's objects.
 FILE_MODES: Final = frozenset({"File", "FastFile"})
 S3_TYPES: Final = frozenset({"S3Prefix", "ManifestFile"})
+#: The default of MaxRuntimeInSeconds.
 DAY_SECONDS: Final = 86_400
 #: Parameters of the request, and of its AlgorithmSpecification, that are not supported.
 NOT_HERE: Final = (
@@ -50,8 +60,9 @@ class Place:
 
 @dataclass(frozen=True, kw_only=True)
 class Channel:
-    """A channel: all objects with a prefix, or those in a manifest.
-    `described` is its entry in inputdataconfig.json.
+    """One input of a job: all objects whose keys begin with `place`, or those that the manifest at `place` lists.
+
+    `described` is the channel's entry in `inputdataconfig.json`, which the job's program can read.
     """
 
     name: str
@@ -66,6 +77,8 @@ class Plan:
 
     `most_running` is MaxRuntimeInSeconds, which counts only the time on instances. `most_waiting` is
     MaxWaitTimeInSeconds of a spot job, which counts from its creation. `is_isolated` is EnableNetworkIsolation.
+    `variables` are the program's environment. `metrics` maps each metric's name to the expression whose group finds its
+    value in the program's output.
     """
 
     name: str
@@ -128,12 +141,14 @@ def read_plan(parameters: Mapping[str, Any]) -> Plan:
 
 
 def _refuse(parameters: Mapping[str, Any], names: tuple[str, ...], within: str) -> None:
+    """Raise `ValueError` if one of these parameters is set. `within` precedes its name in the message."""
     for name in names:
         if parameters.get(name):
             raise ValueError(f"{within}{name} is not supported by the embedded cloud's training jobs")
 
 
 def _limits(parameters: Mapping[str, Any]) -> tuple[int, int | None]:
+    """Return MaxRuntimeInSeconds and MaxWaitTimeInSeconds. A spot job needs the second; others may not have it."""
     condition = parameters.get("StoppingCondition", {})
     running = condition.get("MaxRuntimeInSeconds", DAY_SECONDS)
     waiting = condition.get("MaxWaitTimeInSeconds")
@@ -156,6 +171,7 @@ def _instance_type(resources: Mapping[str, Any]) -> str:
 
 
 def _below_opt_ml(path: str) -> str:
+    """Return the checkpoints' folder relative to `/opt/ml`, or raise `ValueError` if it is not below that."""
     folder = PurePosixPath(path)
     if not folder.is_relative_to(OPT_ML) or folder == OPT_ML or ".." in folder.parts:
         raise ValueError(
@@ -165,6 +181,7 @@ def _below_opt_ml(path: str) -> str:
 
 
 def _expression(defined: Mapping[str, str]) -> "re.Pattern[str]":
+    """Compile the regular expression of one entry of MetricDefinitions."""
     try:
         expression = re.compile(defined["Regex"])
     except re.error as error:
@@ -175,6 +192,7 @@ def _expression(defined: Mapping[str, str]) -> "re.Pattern[str]":
 
 
 def _channel(parameters: Mapping[str, Any], mode_of_all: str) -> Channel:
+    """Parse one entry of InputDataConfig."""
     name = parameters["ChannelName"]
     source = parameters["DataSource"].get("S3DataSource")
     # `mode_of_all` is the algorithm's TrainingInputMode, which a channel may override.
