@@ -1,7 +1,15 @@
-"""Say how a version's thresholds differ from those of the version that it replaces, and how to keep those (ADR 53).
+"""Describe how a version's thresholds differ from those of the version that it replaces (ADR 53).
 
-A promotion would otherwise change silently how many examples of a rare class are found. The thresholds are read from
-each version's lineage, by class and with the lowest first.
+A classifier with *thresholds* predicts the class with the largest probability / threshold, so a lower threshold finds
+more examples of its class. Without these sentences, a promotion would silently change how many examples of a rare class
+are found. They end with the command that keeps the earlier thresholds.
+
+`add_threshold_change` is called for a comparison that a user is shown, and `list_promotion_remarks` for the automatic
+decision after a run or a training (`server/comparison/`).
+
+A version's *lineage* is the free dictionary in its manifest. Its entry `THRESHOLDS` has the thresholds by class, the
+lowest first, and at most `MAX_NAMED_THRESHOLDS` of them. It has the entry `TASK_THRESHOLDS` only if an operator has
+chosen them. An `InterfaceChange` describes how the inputs or classes of two versions differ.
 """
 
 import math
@@ -20,14 +28,15 @@ from edgetrain.models.evaluation.verdicts import find_rare_class, read_quality_o
 
 #: Thresholds by class, as a lineage has them. Empty if the most likely class is predicted.
 Named = Mapping[str, float]
-#: A smaller relative difference comes from rounding, as in the command that keeps thresholds.
+#: Thresholds with a smaller relative difference count as equal. The command in `_advise_keeping` rounds them.
 ROUNDING: Final = 1e-4
 
 
 def add_threshold_change(comparison: Comparison, new: Manifest, old: Manifest) -> Comparison:
     """Return the comparison of two versions with their change of thresholds, if there is one.
 
-    The same weights with other thresholds are a trade between errors, so such a version is not called worse.
+    A version with the same weights and other thresholds only trades misses for false alarms. It is therefore not called
+    worse, and its summary describes that trade.
     """
     change = describe_threshold_change(new.lineage.get(THRESHOLDS, {}), new.version, old, comparison.interface_change)
     if change is None:
@@ -40,9 +49,10 @@ def add_threshold_change(comparison: Comparison, new: Manifest, old: Manifest) -
 def list_promotion_remarks(
     thresholds: Named, version: int | None, live: Manifest | None, interface_change: InterfaceChange | None
 ) -> tuple[str, ...]:
-    """Return a sentence about thresholds for a model that may go live without a person, if one is needed.
+    """Return a sentence about thresholds for a model that may go live without a person's review, or an empty tuple.
 
-    It says that the model changes the `live` version's thresholds, or that it keeps those that an operator has chosen.
+    The sentence says that the model changes the `live` version's thresholds, or that it keeps those that an operator
+    has chosen. `thresholds` are the model's, and `version` is its number, or None if it is not published yet.
     """
     if live is None:
         return ()
@@ -77,7 +87,9 @@ def describe_threshold_change(
     after = thresholds or dict.fromkeys(earlier, 1 / len(earlier))
     names = _list_changed(before, after)
     kept = before
-    if len(before) == 2:  # the threshold of one class determines the other's
+    # With two classes, one threshold determines the other, so only the rare class is named. If that is unknown, the
+    # first class is taken, which has the lowest threshold.
+    if len(before) == 2:
         rare = find_rare_class(old)
         names = [rare if rare is not None and rare in before else next(iter(thresholds or earlier))]
         kept = {names[0]: before[names[0]]}
@@ -99,27 +111,30 @@ def _list_changed(before: Named, after: Named) -> list[str]:
 
 
 def _list_lowest(thresholds: Named) -> str:
+    """Return the first thresholds as text, such as `(0.2 for "a", 0.8 for "b")`, or "none"."""
     named = [f'{format_threshold(value)} for "{name}"' for name, value in thresholds.items()]
     ending = ", ..." if len(named) > MAX_NAMED_CLASSES else ""
     return f"({', '.join(named[:MAX_NAMED_CLASSES])}{ending})" if named else "none"
 
 
 def _advise_keeping(task: str, version: int | None, kept: Named) -> str:
-    """Return the command that gives a version, by default the newest, the `kept` thresholds.
+    """Return a sentence with the command that gives a version, by default the newest, the `kept` thresholds.
 
-    Without any, it has a placeholder.
+    If `kept` is empty, the command has the placeholder `CLASS=P`.
     """
     pairs = [f"{name}={value:.6g}" for name, value in kept.items()]
     # A backtick would end the code in the sentence.
     if not pairs or any("`" in pair for pair in pairs):
         pairs = ["CLASS=P"]
     options = [] if version is None else ["--version", str(version)]
+    # A class such as `-1` would be parsed as an option, unless it follows `--`.
     looks_like_option = any(pair.startswith("-") for pair in pairs)
     words = shlex.join([task, *options, "--", *pairs] if looks_like_option else [task, *pairs, *options])
     return f"To keep the earlier ones, use the version that `edgetrain models choose-thresholds {words}` publishes."
 
 
 def _have_same_weights(new: Manifest, old: Manifest) -> bool:
+    """Return whether two versions have the same files of weights and of the model, by their SHA-256."""
     new_hashes, old_hashes = (
         {file.name: file.sha256 for file in version.files if file.name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)}
         for version in (new, old)
@@ -128,11 +143,13 @@ def _have_same_weights(new: Manifest, old: Manifest) -> bool:
 
 
 def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str:
-    """Say what a version with the weights of the `old` one finds in its place, as far as both were measured."""
+    """Describe what the `new` version finds, compared with the `old` one, which has the same weights."""
     sentences = [f"Version {new.version} has the weights of version {old.version}, with other thresholds."]
     new_results = read_quality_of(new)
     old_results = read_quality_of(old)
+    # An `Assessment` has a version's test results with counts by class.
     if isinstance(new_results, Assessment) and isinstance(old_results, Assessment):
+        # The classes of both versions whose counts have changed. They are sorted so that the rarest comes first.
         names = [
             name for name, counts in new_results.classes.items() if old_results.classes.get(name, counts) != counts
         ]
@@ -153,4 +170,5 @@ def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str
 
 
 def _describe_finds(counts: ClassCounts) -> str:
+    """Return text such as "40 of 50 with 3 false alarms". `counts.answers` is how often the class was predicted."""
     return f"{counts.right:,} of {counts.examples:,} with {counted(counts.answers - counts.right, 'false alarm')}"

@@ -2,6 +2,13 @@
 
 Each method checks its arguments, and calls the module that does the work. These modules are imported inside the
 methods, so that a command loads only what it uses.
+
+`Deployment` (`sdk/deployment.py`) inherits them. Their docstrings are published in docs/reference/python.md.
+
+`self._session` is what all parts of a `Deployment` share. Its `federation` has the deployment's buckets, such as `data`
+for DataBucket, and its `reporter` shows notes and progress. `format_task_argument` turns a task's name or path into the
+text that a user would type. A data set's *index* lists its files: one for each client, and the test set. The returned
+*documents* are what the commands print with `--json`.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -122,12 +129,19 @@ class DataMethods:
         parameters = select_arguments(locals())
         session = self._session
         reporter = self._session.reporter
+        # `_unnamed` collects data that are passed by position, as to Keras's `fit`, so that the error can show a right
+        # call.
         refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
         if name is None and is_model(task):
             raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
+        # This returns the columns of a task's last import, by the task's name. A new import of tables keeps their
+        # order.
         parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
         given = gather_arguments(**parameters, **options)
+        # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
+        # During the import, a table that is read twice is parsed only once. Afterwards, the global random generators
+        # are restored for the caller's code. `task_and_data` yields the `Task` and its clients' examples.
         with (
             random_state_kept(),
             keep_parsed_files(),
@@ -138,8 +152,10 @@ class DataMethods:
             document = import_task(
                 session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
             )
+        # Later calls find the task by its name, even if it was made from a Keras model and so has no file.
         session.imported[chosen.name] = chosen
-        index = read_record(session.federation.data, document.index_key, DataIndex)  # the document has no codes
+        # The notes are read from the index, because the document lacks the codes by which programs recognise them.
+        index = read_record(session.federation.data, document.index_key, DataIndex)
         for note in TaskData(chosen).condense_notes(list_import_notes(index), is_new=is_new):
             reporter.note(note)
         return document
@@ -152,6 +168,7 @@ class DataMethods:
         """
         from edgetrain.tasks.files.stand_ins import for_users
 
+        # `find_task` may return a cached stand-in for a task's file. `for_users` replaces it by the real task.
         return for_users(self._session.find_task(format_task_argument(task)))
 
     def build(
@@ -313,6 +330,7 @@ class DataMethods:
         selection = Selection(datetime.now(UTC), older_than, keep, kinds, named)
         session = self._session
         name = None if task is None else session.resolve_task_name(task)
+        # Lists a task's versions that are in use, such as the live one and those on devices. They are never deleted.
         released = partial(list_released, session.connection, session.federation)
         return prune(
             session.federation, name, selection, released, confirm if callable(confirm) else lambda _: confirm is True

@@ -1,4 +1,11 @@
-"""Access to feedback with permissions in the AWS account, and boxes from a reviewer's file."""
+"""Connect to a deployment's feedback, and read the boxes with which a reviewer corrects it.
+
+*Feedback* is an image with its objects that a person or a device has sent for a detector. A *reviewer* accepts or
+rejects it, and may replace its boxes. `public.py` calls these functions for `Deployment.feedback`. They reach the state
+table and DataBucket directly, with the caller's AWS permissions, and not through the API.
+
+A box's coordinates are fractions of the image's width and height. `labels` are the names of the detector's classes.
+"""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,7 +29,9 @@ def connect_feedback(connection: Connection) -> FeedbackStore:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the storage stack is not deployed.
     """
+    # The outputs of all the deployment's stacks, in one mapping. `LedgerTable` is the state table.
     flat = read_outputs(connection)
+    # The words "the storage is" become part of the error's message.
     require(flat, ("DataBucket", "LedgerTable"), "the storage is", connection)
     data = S3ObjectStore(connection.client("s3"), flat["DataBucket"])
     return FeedbackStore(connection.client("dynamodb"), flat["LedgerTable"], data)
@@ -58,14 +67,14 @@ def parse_boxes(boxes: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
 
 
 def _plain(value: Any) -> Any:
-    """Return tuples, arrays and NumPy's numbers as JSON would."""
+    """Convert tuples and arrays to lists, and NumPy's numbers to Python's, so that the value is like parsed JSON."""
     if isinstance(value, list | tuple):
         return [_plain(item) for item in value]
     return value.tolist() if hasattr(value, "tolist") else value
 
 
 def _with_index(row: Any, classes: Classes) -> Any:
-    """Replace a label by its index. Other rows are returned unchanged."""
+    """Return a row with the class's index in place of its name. A row without a name is returned unchanged."""
     if not isinstance(row, list) or not row or not isinstance(row[0], str):
         return row
     number = classes.number_of(row[0])

@@ -2,6 +2,11 @@
 
 Before deploying, `plan_upgrade` refuses a downgrade. The earlier release is recorded then, because the templates that
 show it are about to be replaced. Afterwards, `finish_upgrade` records that the upgrade has ended.
+
+`edgetrain deploy` and `edgetrain up` (`sdk/cloud/clouds.py`) call both. A *release* is a version of Edgetrain itself,
+and `__version__` is the installed one. A deployment names its release in the stacks' output `RELEASE_OUTPUT`. Without
+that output, `read_release` infers a range of releases from the templates, and `oldest` is the first of that range. The
+state table has one row, at the key `DYNAMO_UPGRADE`, for the last upgrade.
 """
 
 from dataclasses import dataclass
@@ -24,21 +29,25 @@ from edgetrain.storage.rows import TableRows
 
 @dataclass(frozen=True)
 class PlannedUpgrade:
-    """An upgrade that has not begun. Its `description` names both releases and the steps."""
+    """An upgrade that has not begun. The caller calls `record` before it deploys.
+
+    `rows` is the state table. The `description` names both releases, and the steps that the upgrade needs.
+    """
 
     rows: TableRows
     upgrade: Upgrade
     description: str
 
     def record(self) -> None:
-        """Store the upgrade in the state table, so that the doctor can name its steps afterwards."""
+        """Store the upgrade in the state table, so that `edgetrain doctor` can list its steps afterwards."""
         self.rows.put(*DYNAMO_UPGRADE, self.upgrade)
 
 
 def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
     """Return the upgrade that deploying would be, or None if no earlier release is deployed.
 
-    Raise `UsageError` for a later one.
+    Raises:
+        UsageError: the deployed release is later than the installed one.
     """
     outputs = read_outputs(connection)
     if outputs.get(RELEASE_OUTPUT) == __version__:
@@ -67,6 +76,8 @@ def finish_upgrade(connection: Connection) -> None:
     if outputs.get(RELEASE_OUTPUT) != __version__:
         return
     rows = TableRows(connection.client("dynamodb"), outputs["LedgerTable"])
+    # Earlier releases did not write these indexes: that of devices by name and by fleet, and, for each task with a
+    # privacy budget, that of the private rounds in which its devices have taken part.
     DeviceNames(rows).complete()
     for budget in rows.all(DYNAMO_PRIVACY, PrivacyBudget):
         PrivateRounds(rows).complete(budget)

@@ -1,4 +1,14 @@
-"""Turn the arguments of `Deployment.plan` and `Deployment.federate` into an estimate or a started run."""
+"""Turn the arguments of `Deployment.plan` and `Deployment.federate` into an estimate or a started run.
+
+`methods.py` first calls `compose_run`, and then either `plan_run` or `check_and_start`. The names:
+
+- A `WantedRun` is the run as the user has asked for it. `task` is the task's name or file, `input` has the fields that
+  the user has set, and `parsed` is the same input with all defaults.
+- `run_input` is the completed input, with which the state machine is started.
+- `session.federation` has the deployment's buckets, state table and state machine. `session.reporter.note` shows a
+  sentence to the user.
+- `use_task_devices` fills in the number of devices for a task that has no imported data, if the user has named none.
+"""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -29,7 +39,11 @@ from edgetrain.server.validation.unused import notes_on_unused
 def compose_run(
     session: Session, task: str | Path | None, run_input: Mapping[str, Any] | None, options: RunOptions
 ) -> WantedRun:
-    """Combine a task, a whole input and options. A target without a metric gets the task's first one."""
+    """Combine a task, a whole input and the options into one run.
+
+    If the option `target` names no metric, it means the task's first one. That is looked up here for a task that this
+    program has imported, and by `compose` for any other.
+    """
     known = session.imported.get(task) if isinstance(task, str) else None
     # A task without metrics is judged by its loss.
     metric = None if known is None else (*known.metrics, "loss")[0]
@@ -44,6 +58,7 @@ def plan_run(session: Session, wanted: WantedRun) -> PlanDocument:
     if wanted.parsed.devices and not is_trained(federation.models, wanted.parsed.task):
         build_without_import(session, wanted.task, needs_labels=not wanted.parsed.sites)
     session.check_task(wanted.task)
+    # With None, no initial weights are drawn and stored for an `initial_seed`.
     return plan(federation, complete_input(federation, wanted, None))
 
 
@@ -54,12 +69,22 @@ def check_and_start(
     *,
     require_enrolled: bool,
 ) -> Run:
-    """Check a run against the deployment, tell the user what to expect, and start or resume it."""
+    """Check a run against the deployment, tell the user what to expect, and start or resume it.
+
+    Args:
+        session: The connection to the deployment.
+        wanted: The run. If its `run_id` exists already, that run is resumed.
+        confirm: Asked whether the result may go live if its *interface*, the inputs and outputs, differs from the live
+            version's. It may return None to leave that open.
+        require_enrolled: Whether to refuse a run for which too few devices are enrolled. Otherwise the run waits.
+    """
     wanted = use_task_devices(session, wanted)
+    # This builds and uploads the task's program if its file has changed.
     check_changes(session, wanted)
     federation = session.federation
     run_input = complete_input(federation, wanted, lambda: session.task(wanted.task))
     check_reachable(session, run_input, require_enrolled=require_enrolled)
+    # For a learner, this turns secure aggregation off if there are enough devices only for a run without it.
     run_input = settle_masks(federation, run_input, session.reporter.note)
     for sentence in (
         *notes_on_unused(Draft(wanted.parsed, "deployment")),

@@ -3,6 +3,11 @@
 A client can get its own model in two ways, which can be combined. A *strategy* that personalises, such as Ditto or
 local layers, keeps a state for each client, from which its weights follow. With `personal=True`, a *local step* after
 the last round lets each client choose between the model that it has and further ones (`simulation/local_step.py`).
+
+The results of runs and simulations use `own_models`, and the download of a version for one client uses
+`open_own_model`. A client's weights are computed on request from the *shared* weights, which are the global model's. A
+strategy's *client side* is its part that runs on the clients. `settings.is_personal` is true if that part personalises,
+whereas `run.input.personal` asks for the local step.
 """
 
 import csv
@@ -38,7 +43,8 @@ class PersonalModels:
         run_id: The run's id.
         settings: The clients' settings, which name the strategy's client side.
         code: The code of the user's own strategy, if the run has one.
-        clients: Each client's last counted update, which names its state. None: it has not trained.
+        clients: Each client's last update that has counted, under which its state is stored. It is None for a client
+            that has not trained.
         step: The local step of a run with `personal`. It begins with the shared model, or with the client's own if
             the strategy gives it one.
     """
@@ -62,7 +68,7 @@ class PersonalModels:
         return own if self.step is None else self.step.read_weights(client, own)
 
     def describe(self, client: str) -> ClientModel:
-        """Return which model a client has. `weights` has to be called first."""
+        """Return which model a client has. Call `weights` first, because that makes the local step's choice."""
         of_strategy = f"Client {client} has the personal model that the run's strategy has trained for it."
         if self.step is None:
             return ClientModel(client=client, description=of_strategy)
@@ -81,7 +87,10 @@ class PersonalModels:
         return text.getvalue().encode()
 
     def apply_strategy(self, client: str, spec: TaskSpec, shared: Tensors) -> Tensors:
-        """Return the weights that a client has before the local step. Raises as `weights` does."""
+        """Return the weights that a client has before the local step.
+
+        These are the `shared` ones unless the strategy personalises. It raises the errors that `weights` lists.
+        """
         client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         if client_side is None and self.step is None:
             raise UsageError(
@@ -124,10 +133,13 @@ def own_models(
 
 
 def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSource, client: str) -> ModelSource:
-    """Return a version with a client's own weights, for the exporter.
+    """Return a source of a version's files, with a client's own weights in place of those of `shared`.
 
-    Staging it raises as `PersonalModels.weights` does.
+    The weights are computed only when the source is *staged*, which writes its files into a folder for a download or an
+    export. Staging raises the errors of `PersonalModels.weights`.
     """
+    # The lineage names the run and the round that a version comes from. Other versions, such as those of central
+    # trainings, lack these entries.
     if "run_id" not in manifest.lineage:
         raise UsageError(
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"

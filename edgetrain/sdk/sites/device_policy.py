@@ -1,6 +1,11 @@
 """Read a site's policy as the settings of a device.
 
-A device's owner can limit its training with the same file as a site's owner. The result is the device's `Terms`.
+A *policy* is the file in which a data owner states, for each task, where the data are and what may be trained and
+shared. A device's owner can use the same kind of file as a site's owner, with `--policy`. The result is the device's
+`Terms`: the policy for one task, and the folder of its audit log. These are not a round's terms.
+
+The device's commands and its Python API call `terms_of_policy` if they need a folder of examples, and otherwise
+`read_device_terms`.
 """
 
 from pathlib import Path
@@ -26,6 +31,7 @@ def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Ter
         raise SiteInvalid(f"{file} has no task {task}: expected one of {', '.join(policy.tasks)} (--task)")
     # The device keeps its audit log where a site on a server would: in a hidden folder next to the policy.
     home = Server(policy, beside).folder
+    # The mode `PRIVATE` lets only its owner enter the hidden folder.
     home.parent.mkdir(exist_ok=True, mode=PRIVATE)
     return Terms(task, policy, home, no_metrics)
 
@@ -33,18 +39,24 @@ def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Ter
 def terms_of_policy(
     file: Path, task: str, data: Path | None, *, no_metrics: bool = False, option: str = "--data"
 ) -> tuple[Path, Terms]:
-    """Return the folder and the terms that a policy gives a task. `data` is the folder from the command's `option`.
+    """Return the folder with a task's examples, and the terms that a policy gives the task.
+
+    The folder comes from the policy, or is `data`, the value of the command's `option`. If both name one, they must
+    agree. `no_metrics` is as in `read_device_terms`.
 
     Raises:
-        SiteInvalid: the policy is invalid, lacks the task, or has what only a site can follow.
+        SiteInvalid: the policy is invalid, lacks the task, or has what only a site can follow; or the folder is missing
+            or ambiguous.
     """
     terms = read_device_terms(file, task, no_metrics=no_metrics)
+    # The task's part of the policy.
     rules = terms.rules
     beside = file.absolute().parent
     if rules.read.test_by == "position":
         raise SiteInvalid(
             f'{file} has test_by = "position", and a device holds out examples by their content: remove it'
         )
+    # `from_home` expands `~`. A relative path starts at the policy's folder.
     in_policy = None if rules.data is None else beside / from_home(rules.data)
     folder = in_policy or data
     if folder is None or (data is not None and data.resolve() != folder.resolve()):

@@ -3,6 +3,16 @@
 Clients train the program that was built from the task and uploaded. The task's file may have changed since, and a task
 for devices or sites may never have had an import, which usually builds it. `typed` is the task as the user gave it. If
 that is a file, it is built again; if it is a name, a change only gets a note.
+
+`check_changes` is called for a federated run, and `prepare_job` for a central training, both when it is started and
+when it is scheduled. The names:
+
+- An *external* task is defined in a file or in an installed package, and so can change.
+- A *trainer* is a task's own Python training code. A *learner* computes the model from sums, as boosted trees do.
+  Neither can be trained centrally.
+- `federation.data`, `.models` and `.runs` are the deployment's buckets. A task has an *index* if it has imported data.
+- `wanted.input` has the run's fields that the user has set, and `wanted.parsed` is the same input with all defaults.
+- `note` shows a sentence to the user. `session.check_task` raises `TaskNotFound` for an unknown task.
 """
 
 import shlex
@@ -20,6 +30,8 @@ if TYPE_CHECKING:
 
 def check_changes(session: "Session", wanted: "WantedRun") -> None:
     """Rebuild the task's program for a new run if the task's file has changed. An existing run keeps its program.
+
+    For a task with a trainer, this also warns of a run without metrics, and of noise on weights that are never trained.
 
     Raises:
         EdgetrainError: see `edgetrain.sdk.tasks.changes.update_program`.
@@ -56,6 +68,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
             "All weights get noise, also those that train never changes, unless the trainer's file names them in "
             "`frozen`. Only clients see which these are: a simulation with --epsilon names them."
         )
+    # With `needs_no_data`, `build_without_import` has already updated the program.
     if task is not None and not needs_no_data:
         update_program(federation, task, typed, note)
     elif task is None:
@@ -67,7 +80,8 @@ def build_without_import(
 ) -> None:
     """Build and upload a task that may have changed, or that has no program yet.
 
-    A name that is not known here is left as it is.
+    `task` is the task that `typed` means, if the caller has already loaded it. Nothing is built for a name that is not
+    known on this machine. With `needs_labels`, a task must know its classes.
 
     Raises:
         UsageError: with `needs_labels`, if neither the task nor its data nor its current program names the classes.
@@ -95,12 +109,14 @@ def build_without_import(
     if find_index(federation.data, task.name) is not None:
         update_program(federation, task, typed, note)
         return
+    # There are no imported data. A task that names no classes keeps those of its current program.
     task = task_in_use(federation, task)
     if needs_labels and task.lacks_labels():
         raise UsageError(
             f"task {task.name!r} has no imported data that name its classes: name them first, as in "
             f"`edgetrain tasks build {shlex.quote(typed)} --classes cat,dog`"
         )
+    # A task may offer several models. That of its current program is built again, if there is one.
     built = load_or_build(task, model_in_use(federation, task), progress=note)
     upload_build(federation, task, built, typed, note)
 
@@ -109,6 +125,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
     """Make sure that a training job can train this task on its current data, and return the task's name.
 
     A task's file is uploaded as it is now. If only its name is typed, the job gets the file as it was last uploaded.
+    `connect` returns the deployment. It is not called for a built-in task, which needs no check.
 
     Raises:
         UsageError: the task's file was never uploaded, or has a trainer.
@@ -143,7 +160,10 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
 
 
 def _note_changes(federation: "Federation", name: str, what: str, note: Callable[[str], None]) -> None:
-    """Print a note if the task's file is in the current folder, and has changed since the import."""
+    """Print a note if the task's file is in the current folder, and has changed since the import.
+
+    `what` is the word for the note: "run" or "training".
+    """
     from edgetrain.sdk.tasks.changes import is_outdated
     from edgetrain.tasks.registry import find_file_in_current_folder
 

@@ -3,6 +3,11 @@
 *Feedback* is an image with corrected objects that a reviewer has accepted. StartTraining calls `with_feedback` if its
 input has `min_feedback`. Data sets never change, so the result is a new data set, whose COCO file for training has the
 additional images, and the task's pointer is moved to it.
+
+A data set's *index* lists its files. For a detector, `index.pictures` has a COCO file for each of `train`, `test` and
+perhaps `validation`. A *COCO file* is JSON with the lists `images` and `annotations`, which are the boxes. The
+`train_manifest` lists the objects that SageMaker copies into a training job. `index.source` records where the data came
+from, and gets the entry `feedback` here.
 """
 
 import hashlib
@@ -17,7 +22,7 @@ from edgetrain.server.state.central.coco_files import JSON, write_part
 from edgetrain.server.state.current_task import write_index
 from edgetrain.storage.base import ObjectStore, read_verified
 
-#: Hex digits of the SHA-256 that is used as a data set's id.
+#: The length of a data set's id, which is the beginning of a SHA-256 in hexadecimal.
 ID_DIGITS: Final = 32
 
 
@@ -77,6 +82,7 @@ def with_feedback(
         return index if was_made else None
     names = [_store_image(data, index.task, entry, feedback.image(entry)) for entry in new]
     _add_to_coco(document, index.labels, dict(zip(names, new, strict=True)))
+    # The id follows from the old data set and the added feedback, so a retry writes the same objects.
     ids = sorted(entry.id for entry in new)
     dataset_id = hashlib.sha256(json.dumps([index.dataset_id, ids]).encode()).hexdigest()[:ID_DIGITS]
     train, manifest = write_part(data, bucket, index.task, dataset_id, "train", document)
@@ -89,6 +95,7 @@ def with_feedback(
     )
     key = keys.dataset_index(index.task, dataset_id)
     extended = write_index(data, changed)
+    # The pointer is moved last, when everything that it leads to is stored.
     pointer = DatasetPointer(task=index.task, dataset_id=dataset_id, index_key=key)
     data.put(keys.dataset_pointer(index.task), pointer.model_dump_json().encode(), content_type=JSON)
     return extended
@@ -111,7 +118,11 @@ def _store_image(data: ObjectStore, task: str, feedback: Feedback, body: bytes) 
 
 
 def _add_to_coco(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str, Feedback]) -> None:
-    """Add COCO entries for the new images. If an image exists already, its corrected objects replace the old ones."""
+    """Add the new images and their objects to a COCO `document`, in place.
+
+    `new` has the feedback by the name of its image's file, and `labels` are the data set's classes. If an image exists
+    already, its corrected objects replace the old ones.
+    """
     replaced = {image["id"] for image in document["images"] if image["file_name"] in new}
     images = [image for image in document["images"] if image["id"] not in replaced]
     annotations = [annotation for annotation in document["annotations"] if annotation["image_id"] not in replaced]
@@ -124,6 +135,7 @@ def _add_to_coco(document: dict[str, Any], labels: tuple[str, ...], new: Mapping
             {"id": image_id, "file_name": name, **size, "camera": keys.FEEDBACK_CAMERA, "feedback": feedback.id}
         )
         for number, xmin, ymin, xmax, ymax in feedback.objects:
+            # `number` counts in the labels that are stored with the feedback, which may differ from the data set's.
             label = feedback.labels[number]
             if label not in labels:
                 continue

@@ -1,7 +1,12 @@
-"""Build the report's sections about a private run: its privacy loss, and who was drawn.
+"""Build the sections of a run's HTML report about differential privacy: the privacy loss, and who was drawn.
+
+`page.py` calls `privacy` for every run, and `drawn_clients` for a private run, in place of the usual section on
+participation. `RunFacts` has everything that the report shows: `record` is the run's `run.json`, `rounds` are its
+closed rounds, and `conditions` say what its epsilon covers. `Markup` is text that is already HTML.
 
 A run protects either whole clients (`privacy`) or single examples (`example_privacy`), and each has its own section.
-The former has two epsilons. The larger holds for those who know which clients were drawn, as a report's readers do.
+The former has two epsilons. Clients are *drawn* for a round at random, which strengthens the guarantee against
+observers who do not know the result. The larger `cohort_epsilon` holds for those who know it, as a report's readers do.
 """
 
 from edgetrain.federated.privacy.conditions import describe_example_epsilon, describe_privacy_loss
@@ -15,13 +20,18 @@ from edgetrain.server.reports.sections import MAX_CLIENTS, section
 
 
 def privacy(facts: RunFacts) -> Markup | None:
-    """Build the curves of epsilon over the rounds, and its conditions. Returns None if the run is not private."""
+    """Build the section with the curves of epsilon over the rounds, and with its conditions.
+
+    Returns None if the run is not private, or has no closed round.
+    """
     if facts.record.input.example_privacy is not None and facts.rounds:
         return _of_examples(facts, facts.record.input.example_privacy.delta)
     settings = facts.record.input.privacy
     if settings is None or not facts.rounds:
         return None
     last = facts.rounds[-1]
+    # A round's `model_privacy.loss` covers the run so far and all earlier uses of the data. It is None if the model has
+    # no epsilon.
     losses = [
         (round_.number, round_.model_privacy.loss)
         for round_ in facts.rounds
@@ -45,6 +55,8 @@ def privacy(facts: RunFacts) -> Markup | None:
         lines = [Line("epsilon", [(round_.number, round_.epsilon or 0.0) for round_ in facts.rounds])]
     description = f"Maximum privacy loss per client after each round. {text}"
     chart = Chart(title="Epsilon", description=description, lines=lines, from_zero=True)
+    # `where` says who adds the noise. If that is not the clients, it is the mask keeper in a run with secure
+    # aggregation, and otherwise the operator's functions.
     if settings.where == "client":
         by_whom = "its clients"
     elif facts.record.masks:
@@ -76,10 +88,13 @@ def privacy(facts: RunFacts) -> Markup | None:
 def _of_examples(facts: RunFacts, delta: float) -> Markup:
     """Build the section of a run that protects single examples."""
     epsilons = [(round_.number, compute_run_example_epsilon(facts.record, round_.number)) for round_ in facts.rounds]
+    # With a trainer, the task's own code runs DP-SGD, so the epsilon is only declared by that code.
     words = describe_example_epsilon(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
     text = f"After round {epsilons[-1][0]} the model has {words}."
     points = [(number, epsilon) for number, epsilon in epsilons if epsilon is not None]
     description = f"Maximum privacy loss per example after each round. {text}"
+    # A sentence on what one example is for this kind of input, such as a window of a log. None if it is a row or a
+    # file.
     protection = find_encoding_settings(facts.spec).describe_protection(by_owners=not facts.record.input.functions)
     chart = Chart(title="Epsilon per example", description=description, lines=[Line("epsilon", points)], from_zero=True)
     return section(

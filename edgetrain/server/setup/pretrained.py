@@ -2,6 +2,14 @@
 
 Each function can be repeated, and continues an interrupted call: the version's number is claimed for the detector's
 source, its files are written once, and the manifest, which makes it a version, comes last.
+
+A deployment's setup and `sdk/models/pretrained.py` call these functions. The *small detector* becomes version 1 of the
+task `objects` (`PRETRAINED_TASK`). Other detectors get the next free number. The setup's function receives each
+detector as an *archive*, whose entries `to_entries` makes.
+
+`models` is ModelsBucket. A version's *manifest* lists its files, and its *lineage* is the dictionary in it that records
+the model's origin. `claim_version` gives the next free number to an *owner*, which is any text, and the same number
+whenever that owner asks again. A *golden* test is an image with the detections that the model must give for it.
 """
 
 import hashlib
@@ -47,6 +55,7 @@ class PretrainedDetector:
 
     @property
     def source(self) -> str:
+        """Return the text that identifies the detector."""
         return str(self.lineage["source"])
 
     def is_version(self, manifest: Manifest) -> bool:
@@ -91,6 +100,7 @@ def register_first_version(
         lineage = manifest.lineage
         origin = lineage.get("run_id") or lineage.get("source") or lineage.get("architecture")
         raise _make_version_taken_error(detector, f"it was published on {manifest.created_at} from {origin}")
+    # The files are loaded first, so that a failed download claims no number.
     files = detector.load()
     # The same owner, here the detector's source, always gets the same number, so a repeated call gets 1 again.
     if state_table.claim_version(PRETRAINED_TASK, detector.source) != FIRST_VERSION:
@@ -137,7 +147,10 @@ def _publish(
 def store_version_file(models: ObjectStore, task: str, version: int, name: str, body: bytes, source: str) -> FileEntry:
     """Store a file from `source` in a version, and return its entry.
 
-    Raises `DataInvalid` if another content is there.
+    `source` only names the origin in the error. A file that is already stored with the same content is accepted.
+
+    Raises:
+        DataInvalid: the version has a file of this name with other content.
     """
     key = keys.model_file(task, version, name)
     if not models.put_once(key, body).created and models.get(key) != body:
@@ -157,7 +170,7 @@ def register_small_detector(
 ) -> bool:
     """Register the small detector, unless the deployment has a version of its task.
 
-    Returns whether it was registered.
+    Returns whether it was registered. `say` then gets a note, which `mark_routine` marks as one that may be hidden.
     """
     if read_manifests(models, PRETRAINED_TASK):
         return False

@@ -2,6 +2,13 @@
 
 A lower threshold finds more examples of a class, but raises more false alarms. A `Trade` is the table of both for a few
 round thresholds near the current one, from which an operator can choose.
+
+The predicted class is the one with the largest probability / threshold. An *answer* is a prediction of the class. It is
+a *find* if it is right, and otherwise a *false alarm*. A class is *rare* if it has fewer than `RARE` times the examples
+of the commonest class. In this module, `label` is usually a class's index, and `sizes` counts each class's examples.
+
+`assessing.py` calls `count_trades` if it has the logits of all test examples. `tallies.py` calls `estimate_trades` if
+it has only the sums that clients report.
 """
 
 import math
@@ -20,6 +27,8 @@ from edgetrain.contracts.probabilities import RARE, Trade, TradeRow, normalize_t
 from edgetrain.federated.small_groups import select_cuts
 
 _LOW: Final = (0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3)
+#: The thresholds that a table may show: round numbers, symmetric around 0.5. They have nothing to do with a run's
+#: rounds.
 ROUND_THRESHOLDS: Final = (*_LOW, 0.5, *(round(1 - low, 4) for low in reversed(_LOW)))
 #: The most rows of a table, and the most classes that get one.
 MAX_ROWS: Final = 8
@@ -30,7 +39,7 @@ CountAt = Callable[[float], tuple[int, int]]
 
 
 def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ...]:
-    """Return the tables for examples with these classes and logits [examples, classes]."""
+    """Return a table for each rare class, from the true classes [examples] and the `logits` [examples, classes]."""
     current = normalize_thresholds(spec.thresholds, len(spec.labels))
     sizes = np.bincount(truth, minlength=len(current))
 
@@ -39,6 +48,7 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ..
         if threshold != current[label]:
             # The thresholds of all classes add up to 1, so the others make room in proportion.
             thresholds = replace_thresholds(spec.labels, current, {spec.labels[label]: threshold})
+        # The true classes of the examples for which this class is predicted.
         truths = truth[decide_classes(logits, thresholds, are_logits=True) == label]
         finds = int(np.count_nonzero(truths == label))
         return finds, len(truths) - finds
@@ -51,14 +61,19 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ..
 
 
 def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Array) -> tuple[Trade, ...]:
-    """Return the table of two classes from the clients' counts.
+    """Return the table for the rare one of two classes, estimated from the clients' sums. The tuple may be empty.
 
-    `counts` has each class's right answers, examples and answers, [3, 2]. `histograms` has the second class's examples
-    and the others, [2, bins], in bins with these `logits` of the second class.
+    Args:
+        spec: The task's description, with its labels and thresholds.
+        counts: [3, 2]: each class's right answers, examples and answers, at the current thresholds.
+        histograms: [2, bins]: how many examples fall into each bin of the second class's logit. Row 0 counts the
+            examples of the second class, and row 1 those of the first.
+        logits: [bins]: the logit that each bin stands for.
     """
     current = normalize_thresholds(spec.thresholds, 2)
     right, sizes, answers = counts.tolist()
-    # Clients report their counts, which may contradict one another.
+    # Clients report their counts, which may contradict one another. The histograms' rows are in the reverse order of
+    # the classes.
     is_consistent = histograms.sum(1).tolist() == sizes[::-1] and all(
         0 <= right[at] <= min(sizes[at], answers[at]) for at in range(2)
     )
@@ -73,6 +88,8 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
     def count_at(threshold: float) -> tuple[int, int]:
         if threshold == current[label]:
             return right[label], answers[label] - right[label]
+        # With two classes, a class is predicted if its probability reaches its threshold. The logarithm is that
+        # threshold's logit. All examples of a bin count on the same side, which makes the result an estimate.
         is_given = class_logits >= math.log(threshold / (1 - threshold))
         return int(class_histogram[is_given].sum()), int(others_histogram[is_given].sum())
 
@@ -81,7 +98,10 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
 
 
 def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> list[int]:
-    """Return the classes with test examples that get a table, the rarest first. Of two classes, one always does."""
+    """Return the indices of the classes that get a table, the rarest first.
+
+    Of two classes, one is always chosen. A class without test examples is left out.
+    """
     # A low threshold marks a class as rare, too. Ties go to the class with fewer examples, and then to the later one.
     rarest_first = sorted(range(len(sizes)), key=lambda at: (thresholds[at], sizes[at], -at))
     if len(sizes) == 2:
@@ -97,8 +117,8 @@ def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> lis
 def _tabulate(label: str, examples: int, total: int, current: float, count_at: CountAt) -> Trade | None:
     """Return a class's table for the round thresholds nearest to the `current` one; None if there is no other row.
 
-    Any two rows differ by a whole group of the `total` examples, so that the table does not reveal the probability of a
-    single example.
+    `label` is the class's name. It has `examples` of the `total` test examples. Any two rows differ by at least
+    `limits.MIN_GROUP` answers, so that the table does not reveal the probability of a single example.
     """
     # Distance is measured between the logits of the thresholds.
     nearest = sorted(

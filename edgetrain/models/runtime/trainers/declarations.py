@@ -1,8 +1,16 @@
 """Read and check the variables by which a trainer's file describes itself.
 
-These are the settings that a run may tune, the figures that `train` reports, and how an image is prepared for the
-exported graph. The build and each client read the first two from the code itself, and not from `task.json`, because the
-code's hash is what an owner has allowed.
+A *trainer* is a task's own Python training code, and `module` is its file after it was executed. The variables are:
+
+- `tunable`: the settings that a run may change, such as `{"dropout": (0.0, 0.5)}`.
+- `train_metrics`: the names of the *figures*, further numbers that `train` reports.
+- `image_input`: how an image is resized and normalised for the ONNX graph that the trainer exports.
+
+The build (`tasks/files/trainer_file.py`) reads all three. Each client (`program.py`) reads the first two again from the
+code itself, and not from `task.json`, because the code's hash is what an owner has allowed.
+
+A variable with one of these names but of another type is taken to be the code's own, and is ignored. `Misused` is the
+error for a mistake in the trainer's code.
 """
 
 import json
@@ -21,7 +29,7 @@ from edgetrain.contracts.tunable import MAX_NAMES, NAME_PATTERN, TRAIN_METRICS, 
 from edgetrain.models.runtime.trainers.calls import Misused
 
 IMAGE_INPUT: Final = "image_input"
-#: A larger mean of pixels from 0 to 1 is in other units.
+#: `mean` applies to pixels from 0 to 1. A mean above this was probably meant for pixels from 0 to 255.
 MAX_IMAGE_MEAN: Final = 2
 
 
@@ -35,6 +43,7 @@ def read_tunable(module: ModuleType) -> dict[str, Tunable]:
     if not isinstance(declared, Mapping):
         return {}
     _check_names(TUNABLE, [*declared])
+    # `PARAMETERS` are the standard arguments of `train`, such as `learning_rate`.
     if taken := [name for name in declared if name in PARAMETERS]:
         raise Misused(f"{TUNABLE} has {taken[0]}, which train gets from the run already: remove it there")
     return {name: _read_values(name, values) for name, values in declared.items()}
@@ -43,7 +52,7 @@ def read_tunable(module: ModuleType) -> dict[str, Tunable]:
 def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
     """Return the names of the figures that `train` reports.
 
-    A variable of that name that is not a list of names is something else.
+    The result is empty unless `train_metrics` is a list or a tuple of strings.
 
     Raises:
         Misused: a name is invalid.
@@ -57,12 +66,13 @@ def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
 
 
 def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> ImageInput | None:
-    """Return the image that the file's exported graph takes.
+    """Return how an image is prepared for the exported graph, or None if the file has no dict `image_input`.
 
-    `example` is the shape of an example, unless the file has `read`.
+    `example` is the shape of one example. It is None if the file has a function `read`, and so makes its examples
+    itself. Only then may the dict have a `size` and the fields of `ImageFit`, which are `resize` and `interpolation`.
 
     Raises:
-        Misused: it is invalid, or does not fit the examples.
+        Misused: the dict is invalid, or does not fit the examples.
     """
     declared = vars(module).get(IMAGE_INPUT)
     if not isinstance(declared, Mapping):
@@ -94,6 +104,7 @@ def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> Ima
             f"{IMAGE_INPUT} has the mean {mean:g}, but the graph gets (pixel / 255 - mean) / std: "
             "divide mean and std by 255"
         )
+    # `resize` is the length to which the shorter side is scaled, before `size` is cut out of the centre.
     if image.resize is not None and image.resize < max(image.size):
         raise Misused(
             f"{IMAGE_INPUT} has resize {image.resize}: expected at least the size that is cut out, {max(image.size)}"
@@ -102,6 +113,7 @@ def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> Ima
 
 
 def _check_names(variable: str, names: list[Any]) -> None:
+    """Raise `Misused` if the names that a `variable` declares are too many, or one is invalid."""
     if len(names) > MAX_NAMES:
         raise Misused(f"{variable} has {len(names)} names: expected at most {MAX_NAMES}")
     for name in names:
@@ -121,6 +133,7 @@ def _read_values(name: str, values: Any) -> Tunable:
         except ValidationError:
             raise error from None
     match values:
+        # Comparing the exact types excludes bools, and the comparisons exclude infinity and NaN.
         case tuple((low, high)) if {type(low), type(high)} <= {int, float} and -math.inf < low < high < math.inf:
             return Tunable(low=low, high=high)
     raise error

@@ -1,7 +1,12 @@
-"""The files that a trainer names in `files = [...]`, found without executing it.
+"""Find the files that a trainer names in `files = [...]`, without executing its code.
 
-Clients get a trainer's Python modules, and only those other files that this list names, such as a base model. The list
-must be a literal, because an owner has to know what it allows without running the code (ADR 34).
+A *trainer* is a task's own Python training code. Clients get its Python modules, and only those other files that this
+list names, such as a base model. The list must be a literal, because the owner of a site or a device has to know what
+the code allows without running it (ADR 34).
+
+`code.py` calls `named_files` when it collects what is delivered. The two `remarks_on_` functions yield notes for the
+user who builds the task. A `source` is the content of a Python file, and `tree_of` parses it. `is_inside` accepts only
+a printable relative path without `.`, `..` or empty parts.
 """
 
 import ast
@@ -24,8 +29,9 @@ BYTECODE: Final = "__pycache__"
 
 
 def declared(source: bytes) -> tuple[str, ...] | None:
-    """Return the entries of a source's `files`, if that is one literal list of strings which the code does not use.
+    """Return the entries of a source's `files`, or None if it has no such list.
 
+    The variable counts only if it is assigned once, as a literal list or tuple of strings, and the code never reads it.
     Any other variable of this name is the code's own, and may list data, which must not reach clients.
     """
     assignments = _assignments(tree_of(source))
@@ -50,7 +56,10 @@ def remarks_on_own_list(source: bytes) -> Iterator[str]:
 
 
 def named_files(file: Path, source: bytes) -> dict[str, Path]:
-    """Return the files that a source names, sorted by their paths in its folder. Symbolic links are followed.
+    """Return the files that a trainer names, by their sorted paths within its folder.
+
+    `file` is the trainer's main file, and `source` its content. An entry may be a file, a folder or a glob pattern.
+    Symbolic links are followed.
 
     Raises:
         TaskInvalid: an entry is outside the folder or has no files, or there are too many.
@@ -86,7 +95,14 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
 
 
 def remarks_on_files(folder: Path, sources: Mapping[str, bytes], main: str, named: Collection[str]) -> Iterator[str]:
-    """Yield a sentence if the code may read other files on clients than it does here, without failing."""
+    """Yield a warning for each sign that the code will not find the same files on clients as it does here.
+
+    Args:
+        folder: The trainer's folder.
+        sources: The contents of the Python files that clients get, by their paths in the folder.
+        main: The path of the main file among them.
+        named: The paths of the files from `named_files`.
+    """
     if names := _left_out(folder, sources, main, [*sources, *named]):
         yield (
             f"The code names {', '.join(names)} in its folder, which clients do not get. "
@@ -106,6 +122,7 @@ def _left_out(folder: Path, sources: Mapping[str, bytes], main: str, sent: Colle
     Strings in `load` and in the code's own variable `files` are skipped, because they may name data.
     """
     mentioned = set()
+    # For each source, the strings that the code may use as paths.
     possible = find_possible_paths(sources, main)
     for path, source in sources.items():
         assignments = _assignments(tree := tree_of(source))
@@ -130,14 +147,15 @@ def _assignments(tree: ast.Module) -> list[ast.stmt]:
 
 
 def _files_at(place: Path, where: str) -> Iterator[Path]:
-    """Yield a file, or the visible files below a folder.
+    """Yield `place` if it is a file, or else the visible files below it. `where` begins the message of an error.
 
-    A link to nothing is refused: it may be an unfinished download.
+    A broken link is refused with `TaskInvalid`, because it may be an unfinished download.
     """
     try:
         below = list(files_below(place)) if place.is_dir() else [place]
     except DataFileInvalid as error:
         raise TaskInvalid(f"{where}: {error}") from error
+    # `files_below` silently skips broken links and special files, so the folders are listed again to find them.
     folders = {place, *(path.parent for path in below)} if place.is_dir() else set()
     links = [path for folder in folders for path in folder.iterdir() if not path.name.startswith(".")]
     if odd := [path for path in (place, *sorted(links)) if not (path.is_file() or path.is_dir())]:

@@ -1,4 +1,20 @@
-"""Measure an attempt's version and the live one in runs without rounds, and act on the gate's decision."""
+"""Compare the version that a schedule has trained with the live one, and decide what happens to it.
+
+RunSchedules (`run_schedules.py`) calls `compare_with_live` each minute while an attempt is in the phase `comparing`. It
+calls `follow_evaluation` for a schedule that only measures. Neither waits. Each returns the attempt after one step, or
+unchanged, and the caller stores it. The terms:
+
+- An *attempt* is a schedule's work at one due time. Its id is also that of its run. `attempt.explain` adds a sentence
+  to its `why`, and `attempt.end` ends it with an outcome. Both return a copy.
+- An *evaluation* is a run without rounds, which only measures a version. `attempt.place` says where: it is None if the
+  versions can be measured nowhere. `drive_execution` starts a run unless it exists, and returns None until it has
+  ended.
+- `results` are the two versions' `Results` on the same examples, or a text that says why there are none.
+- The *gate* (`server/comparison/`) decides whether the new version may replace the live one.
+- A *yardstick* has a version's results and the size of its training data. The *terms* have the yardsticks that the new
+  version must reach: `live` of the live version, and `earlier` of all versions since a person last chose one. In the
+  *track record*, `own` is the new version's yardstick.
+"""
 
 from collections.abc import Sequence
 
@@ -36,9 +52,15 @@ def follow_evaluation(stores: RetrainingStores, attempt: Attempt) -> Attempt:
 
 
 def compare_with_live(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt, new: Manifest) -> Attempt:
-    """Take the next step of the comparison. An evaluation is charged in the attempt's row before it starts."""
+    """Take the next step of comparing the `new` version with the live one.
+
+    An evaluation needs two calls to start. The first only adds its id and its estimated cost to the attempt. The next
+    one, after the attempt's row is stored, starts the run. So no money is spent that the schedule's budget has not
+    counted.
+    """
 
     def find_result(evaluation: Evaluation) -> ReportedRound | str | None:
+        """Return an evaluation's result, the reason for its failure, or None if it has not ended."""
         if evaluation.run_id not in attempt.evaluations:  # it is not charged yet, so it must not start
             return None
         if (execution := drive_execution(stores.executions, evaluation.run_id, evaluation.input)) is None:
@@ -48,6 +70,7 @@ def compare_with_live(stores: RetrainingStores, schedule: TaskSchedule, attempt:
         return read_result(stores, evaluation.run_id)
 
     pair = VersionPair(read_run_record(stores.runs, attempt.id), new, attempt.live_version, attempt.place, attempt.id)
+    # An `Evaluation` in place of results is the run that `measure_pair` still needs.
     results = measure_pair(stores, pair, find_result)
     if not isinstance(results, Evaluation):
         return _conclude(stores, schedule, attempt, pair, results)
@@ -60,8 +83,9 @@ def compare_with_live(stores: RetrainingStores, schedule: TaskSchedule, attempt:
 def _conclude(
     stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt, pair: VersionPair, results: Results | str
 ) -> Attempt:
-    """Ask the gate, and return the attempt in the phase that releases its version, or ended."""
+    """Ask the gate, and return the attempt either ended, or in the phase that promotes or rolls out its version."""
     terms = read_terms(stores, schedule, attempt)
+    # Whether the operator allows a version with other inputs or outputs than the live one. None if that is left open.
     is_change_accepted = schedule.input.get("accept_interface_change")
     track_record = read_track_record(
         stores, pair, results, terms, is_change_accepted=is_change_accepted, may_name_clients=True
@@ -72,8 +96,9 @@ def _conclude(
     missing = _list_missing_devices(stores, pair, results)
     turnout = (_describe_clients(pair.run.input, clients), describe_missing(missing))
     attempt = attempt.explain("; ".join(filter(None, turnout)))
-    # A schedule skips data that it has seen. It forgets them here if another attempt on them may end better: because
-    # its measurement may succeed, or because devices that were absent may bring their data.
+    # A schedule skips data whose `data_state` it has seen. That state is removed here if another attempt on the same
+    # data may end better: because its measurement may succeed, or because devices that were absent may bring their
+    # data.
     usual = terms.earlier or terms.live
     has_measuring_failed = isinstance(results, str) and pair.place is not None
     lacks_devices = schedule.has_devices and usual is not None and 0 < clients < usual.training.clients
@@ -86,7 +111,9 @@ def _conclude(
         why += _advise(attempt.task, decision, missing)
         if not decision.needs_person:
             return attempt.end("worse", why)
-    if (unusable := explain_unusable(new)) is not None:  # only a person's machine runs a trainer's export
+    # A version that cannot be served as it is needs a person. For example, only a person's machine runs a trainer's
+    # export.
+    if (unusable := explain_unusable(new)) is not None:
         return attempt.end("needs_person", f"{why}. But {unusable}")
     if decision.needs_person:
         why = add_promotion_command(why, new.task, new.version)
@@ -97,7 +124,7 @@ def _conclude(
 
 
 def _list_missing_devices(stores: RetrainingStores, pair: VersionPair, results: Results | str) -> list[str]:
-    """Return the names of the devices that the new version's last round or the comparison has lacked."""
+    """Return the names of the devices that were missing in the new version's last round, or in an evaluation."""
     key = keys.evaluated_round(pair.run.run_id, pair.new.lineage.get("round", 0))
     last = find_record(stores.runs, key, EvaluatedRound)
     names = set() if last is None else {*last.closed.missing_devices}
@@ -107,15 +134,22 @@ def _list_missing_devices(stores: RetrainingStores, pair: VersionPair, results: 
 
 
 def _advise(task: str, decision: Decision, missing: Sequence[str]) -> str:
-    """Return a sentence on what would remove the reason for holding a version back, if that is known."""
+    """Return advice on what would remove the reason for holding a version back, or "" if that is not known.
+
+    The text begins with a full stop, because it is appended to that reason.
+    """
     remedy = f"Bring {listed(missing)} back" if missing else decision.remedy
     return f". {remedy}, and train again with `edgetrain schedule {task} --now`" if remedy else ""
 
 
 def _describe_clients(run: RunInput, clients: int) -> str:
-    """Return how many of the wanted devices or sites have trained in a usual round, if that is known."""
+    """Return a phrase such as "it was trained by 3 of 5 devices", or "" for a run without devices and sites.
+
+    `clients` is the number that has trained in a usual round, or 0 if that is unknown.
+    """
     if not run.devices or not clients:
         return ""
+    # `run.functions` is the number of imported clients in a round. `run.devices` also counts sites.
     noun = "client" if run.functions else "site" if run.sites else "device"
     wanted = run.functions + (len(run.sites) or run.device_goal or run.devices)
     return f"it was trained by {clients:,} of {counted(max(wanted, clients), noun)}"

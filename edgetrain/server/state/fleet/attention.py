@@ -1,6 +1,12 @@
 """Flag a version for an operator's attention, after drift or a bad evaluation.
 
-A finding is flagged only while devices or the endpoint run that version: about any other, there is nothing to do.
+An `Attention` is a row of the state table that shows the operator a problem. Its `kind` says where that was found:
+`devices` or `endpoint` for *drift*, a change in the inputs or answers there, or `evaluation`. A *point* is one stored
+judgement of drift, or the result of one evaluation.
+
+A finding is flagged only while devices or the endpoint run that version, because nothing needs to be done about any
+other. WatchFleet (`server/operations/signals.py`) and `server/rounds/evaluate_version.py` call `raise_attention`.
+WatchFleet also calls `is_in_use` for stored entries, to find those that no longer matter.
 """
 
 from collections.abc import Sequence
@@ -14,9 +20,10 @@ from edgetrain.storage.base import ObjectStore
 def raise_attention(
     devices: DeviceStore, models: ObjectStore, task: str, point: DriftPoint | EvaluationPoint, causes: Sequence[str]
 ) -> None:
-    """Store a finding as needing attention, if its version is in use.
+    """Store the finding of a `point` as needing attention, if its version is in use.
 
-    One that continues keeps the time of its start.
+    An entry that exists already keeps its `since`, unless `is_alarming` has changed. `causes` name the separate
+    reasons, if there can be several: each new one counts as a new finding. `models` is ModelsBucket.
     """
     attention = Attention(
         task=task,
@@ -37,12 +44,14 @@ def is_in_use(devices: DeviceStore, models: ObjectStore, attention: Attention) -
     For drift that is on devices or at the endpoint, by the entry's kind. For an evaluation, either counts.
     """
     if attention.kind != "devices":
+        # With None for the devices, only promotions count, and not roll-outs.
         live = find_live_version(models, None, attention.task)
         if attention.kind == "endpoint":
             # Before the first promotion, an endpoint runs the version that came with it.
             return live in (None, attention.version)
         if live == attention.version:
             return True
+    # The roll-out's order names two versions: the new `version`, and the `previous` one.
     rollout = devices.rollout(attention.task)
     if rollout is None:
         return False

@@ -9,6 +9,16 @@ A *source* is a device or the endpoint. Its counts, which are histograms of inpu
 4. `set_attention` and `renew_attention` store what an operator should look at.
 
 The results of evaluations are stored here too.
+
+This class only stores and reads. WatchFleet, the function that runs each minute, makes the judgements, and one call of
+it is a *tick*. The API, the endpoint, schedules and the Python API use the store, too. Further terms:
+
+- A *part* is the counts that a source sends at once. It may *end a day*, which makes that day's counts due for judging.
+- *Drift* is a change in those counts. A `DriftPoint` is one judgement of all sources of a version in one *place*: the
+  devices, or the endpoint.
+- `TableRows` takes a partition key and a sort key, which `row_keys` makes. Its `change` replaces a row without losing
+  concurrent changes, and may call its function several times. `expires_at` and `until` give the time at which DynamoDB
+  may delete the row.
 """
 
 import secrets
@@ -37,12 +47,13 @@ from edgetrain.federated.fleet.drift import measure_change
 from edgetrain.server.state.fleet.findings import FindingStore
 from edgetrain.storage.rows import TableRows
 
+#: A part expires after this many days if WatchFleet has not taken it.
 RECEIVED_DAYS: Final = 7
-#: After that, only the worst judgement of each day is kept.
+#: Every judgement of drift is kept for this many days. After that, only the worst of each day is left.
 POINT_DAYS: Final = 7
 #: A source's counts are kept for this long after its last part.
 WATCH_DAYS: Final = 90
-#: The rows of counts in one request. Each may have 380 KB, and a response at most 16 MB.
+#: The most watches that one request reads. Each may have 380 KB, and a response at most 16 MB.
 BATCH_WATCHES: Final = 40
 
 
@@ -51,6 +62,7 @@ class MonitoringStore:
 
     def __init__(self, rows: TableRows) -> None:
         self._rows = rows
+        #: The findings that WatchFleet has already announced.
         self.findings = FindingStore(rows)
 
     def receive(self, counts: ReceivedCounts) -> None:
@@ -71,13 +83,13 @@ class MonitoringStore:
         return self._rows.all(row_keys.dynamo_watches(task, version), WatchRow, prefix)
 
     def find_watches(self, task: str, version: int, sources: Sequence[str]) -> Iterator[WatchRow]:
-        """Read batch by batch the counts of those of these sources that have any with a version."""
+        """Read the watches that these sources have for a version, batch by batch. A source without one is skipped."""
         wanted = [(row_keys.dynamo_watches(task, version), source) for source in sources]
         for start in range(0, len(wanted), BATCH_WATCHES):
             yield from self._rows.get_many(wanted[start : start + BATCH_WATCHES], WatchRow)
 
     def find_latest_watch(self, task: str, source: str) -> WatchRow | None:
-        """Return a source's counts with that version of a task with which it has last ended a day."""
+        """Return a source's watch for the version of a task that was judged last, or None if it has no watch."""
         rows = self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, row_keys.dynamo_source(source, task, ""))
         latest = max(rows, key=lambda row: row.judged_at or "", default=None)
         if latest is None:
@@ -136,9 +148,11 @@ class MonitoringStore:
                 self._rows.delete(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(source, row.task, row.version))
 
     def accept_outside(self, forgotten: SourceRow) -> None:
-        """Start a source again after its counts were deleted, and accept its values outside the training data.
+        """Give a source a new watch after `forget`, in which its values outside the training data are accepted.
 
-        The columns that were outside are then not reported for that again.
+        `forgotten` is the source's row from before `forget`. The new watch has no counts. It names the columns that
+        were outside the training data, or were accepted before, so that they are not reported for that again. Without
+        such columns, nothing is stored.
         """
         faults = forgotten.drift.faults if forgotten.drift else None
         names = {*forgotten.accepted, *(one.name for one in faults or () if one.kind == "outside")}
@@ -155,6 +169,7 @@ class MonitoringStore:
             for version in versions:
                 partition = row_keys.dynamo_drift(task, version)
                 for key, point in self._rows.by_key(partition, DriftPoint):
+                    # Judgements of earlier releases may name a device only in the text of their summary.
                     is_named = row.name in (*point.devices, point.only_device)
                     if is_named or is_earlier_summary_about(point.summary, row.name):
                         self._rows.delete(partition, key)
@@ -181,6 +196,7 @@ class MonitoringStore:
         expiry = _add_days(point.at, limits.MONITORING_DAYS)
 
         def choose_worst(known: DriftPoint | None) -> DriftPoint:
+            # An alarming judgement is worse than any other. After that, the larger change decides.
             return max(point, known or point, key=lambda one: (one.is_alarming, measure_change(one.drift)))
 
         # Two rows are written: one under the date, which is the time's first ten characters, and one under the full
@@ -243,4 +259,5 @@ def locate_source(source: str) -> Place:
 
 
 def _add_days(at: str, days: int) -> float:
+    """Return the time `days` after `at`, which is ISO 8601, in seconds since 1970."""
     return (datetime.fromisoformat(at) + timedelta(days=days)).timestamp()
