@@ -8,6 +8,11 @@ these steps:
 3. The *guard*, which is IAM, may refuse it.
 4. The service's own `Api` answers it, or moto if the service has none.
 5. The *keeper* saves what has changed, before the response is sent.
+
+`cloud.py` creates the `Front`, and registers the services with `serve` and `serve_public`. *moto* is the library that
+imitates AWS's services in memory. A service is named as in the credential scope of a signature, such as `states` for
+Step Functions, and `service_of` reads that name. A request's *target* is its header `X-Amz-Target`, with which JSON
+APIs name the operation.
 """
 
 import logging
@@ -27,10 +32,12 @@ TARGETS: Final = {
     "AWSStepFunctions": "states",
     "AWSCognitoIdentityProviderService": "cognito-idp",
 }
+#: The path that shows whether the cloud is running.
 HEALTH: Final = "/_localcloud/health"
-#: moto's administration API, which would reset back ends without the other parts noticing.
+#: Paths that always get a 404: moto's administration API, which would reset back ends without the other parts noticing.
 CLOSED: Final = ("/moto-api",)
-#: Prefix of unsigned paths. No service uses it, and bucket names cannot begin with it.
+#: A path with this prefix is matched against the public paths even if its request is signed. No service of AWS uses the
+#: prefix, and bucket names cannot begin with it.
 RESERVED: Final = "/_"
 
 
@@ -48,7 +55,7 @@ class Guard(Protocol):
         ...
 
     def answered(self, service: str) -> None:
-        """Called after a request to the service was answered."""
+        """Note that an allowed request has ended. After one to IAM, the guard drops its cached roles and policies."""
         ...
 
 
@@ -73,7 +80,10 @@ class Others(Protocol):
 
 
 class Front:
-    """A WSGI application: our APIs first, then moto, with an optional guard before them and a keeper after them."""
+    """A WSGI application: our APIs first, then moto, with an optional guard before them and a keeper after them.
+
+    `health` is the JSON body of the response to `HEALTH`.
+    """
 
     def __init__(
         self,
@@ -125,6 +135,7 @@ class Front:
             return self._ask_and_keep(service, request)
         refusal = self._guard.refuse(service, request)
         if refusal is not None:
+            # An unread body would be taken for the connection's next request.
             request.skip_body()
             return refusal
         try:
@@ -141,13 +152,17 @@ class Front:
         return reply
 
     def _ask(self, service: str, request: Request) -> Reply:
+        """Return the response of the service's own API, or else moto's."""
         api = self._apis.get(service)
         if api is not None:
             return api.answer(request)
+        # This reads the whole body, and leaves it in memory for moto, with a Content-Length and without chunked
+        # encoding.
         request.body()
         return call(self._moto, request.environ)
 
     def _public_api(self, request: Request) -> Api | None:
+        """Return the handler of the first public path that matches, or None if the request is for a service."""
         # A signed request belongs to its service, even if its path looks public, as that of a bucket named `login`
         # does.
         is_reserved = request.path.startswith(RESERVED)

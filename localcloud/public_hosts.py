@@ -1,8 +1,12 @@
 """Replace public host names of AWS by URLs of this cloud.
 
-Host names keep AWS's form (`d1abc.cloudfront.net`), and a URL `https://<such a name>` in a resource's properties
-or in a stack's outputs is rewritten. Two things are left unchanged: host names without a scheme (CloudFront's origins),
-and the issuer of tokens (`https://cognito-idp...`), which is only compared.
+Resources of the embedded cloud have host names in AWS's form, such as `d1abc.cloudfront.net`, because templates build
+URLs from them. Those hosts do not exist. So CloudFormation passes the resolved values of properties and outputs through
+`PublicHosts.localise`, which rewrites each URL `https://<such a name>`.
+
+Two things are left unchanged. One is host names without a scheme, such as CloudFront's origins, from which `api_id_of`
+and `bucket_of` read what they name. The other is the issuer of tokens (`https://cognito-idp...`), which is only
+compared.
 """
 
 import re
@@ -13,10 +17,12 @@ from typing import Any, Final
 #: Path of the HTTP APIs on the cloud's endpoint, followed by the API's id and the path with its stage.
 APIS: Final = "/_api"
 
+#: One part of a host name between dots, and a region such as `eu-west-1`.
 _LABEL: Final = r"[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?"
 _REGION: Final = r"[a-z]{2}(?:-[a-z]+)+-\d+"
-#: Kinds of public hosts. The host must end where the URL's authority ends,
-#: which excludes `https://d1.cloudfront.net.example.org`.
+#: The beginning of a public URL. The groups are a CloudFront distribution, an HTTP API's id, Cognito's sign-in page,
+#: and a bucket's host. The last lookahead requires the host to end there, which excludes
+#: `https://d1.cloudfront.net.example.org`.
 _HOSTS: Final = re.compile(
     rf"""https://(?:
       (?P<web>{_LABEL}\.cloudfront\.net)
@@ -26,13 +32,17 @@ _HOSTS: Final = re.compile(
     )(?::443)?(?![A-Za-z0-9.:@-])""",
     re.VERBOSE,
 )
-#: Properties with origins: scheme, host and port, without a path.
+#: Properties whose URLs are a browser's *origins*: scheme, host and port. A path would keep them from matching.
 _ORIGINS: Final = frozenset({"ContentSecurityPolicy", "AllowOrigins", "AllowedOrigins"})
 
 
 @dataclass(frozen=True)
 class PublicHosts:
-    """The URLs of this cloud: `endpoint` (`http://127.0.0.1:4566`) and `web` (`http://127.0.0.1:4567`)."""
+    """The URLs of this cloud.
+
+    `endpoint`, such as `http://127.0.0.1:4566`, serves AWS's APIs. `web`, such as `http://127.0.0.1:4567`, stands in
+    for CloudFront.
+    """
 
     endpoint: str
     web: str
@@ -55,6 +65,7 @@ class PublicHosts:
         return self._localise(value, origins=False)
 
     def _localise(self, value: Any, *, origins: bool) -> Any:
+        """Rewrite a value recursively. `origins` is true for everything below a property in `_ORIGINS`."""
         if isinstance(value, str):
             return self.rewrite(value, origins=origins)
         if isinstance(value, Mapping):
@@ -74,5 +85,6 @@ def bucket_of(host: str) -> str | None:
 
 
 def _group(host: str, kind: str) -> str | None:
+    """Return the group `kind` of `_HOSTS` for a host name, or None if the host is not of that kind."""
     match = _HOSTS.fullmatch(f"https://{host}")
     return match[kind] if match else None

@@ -1,4 +1,11 @@
-"""Synthesise a CDK project, as the CDK's command line does."""
+"""Synthesise a CDK project, as the CDK's command line does.
+
+To *synthesise* is to run the project's *app*, the program that defines its stacks. The app writes a *cloud assembly*: a
+folder with the CloudFormation templates, their assets, and a manifest that lists them. The *context* is the settings
+that the app reads, as `cdk -c key=value` gives them.
+
+`application.py` calls `read_project` and then `synthesise`, and deploys the assembly into the embedded cloud.
+"""
 
 import json
 import os
@@ -19,7 +26,9 @@ SETTINGS: Final = "cdk.json"
 LOOKED_UP: Final = "cdk.context.json"
 #: A user's own settings, in the home folder.
 OF_USER: Final = ".cdk.json"
+#: The key of the context in a settings file.
 CONTEXT: Final = "context"
+#: The file descriptor.
 STANDARD_ERROR: Final = 2
 
 
@@ -35,7 +44,7 @@ class Project:
     app: str
     build: str | None = None
     context: Mapping[str, Any] = field(default_factory=dict)
-    #: The name of the bootstrap's stack, if the settings have one.
+    #: The name of the stack that `cdk bootstrap` creates, if the settings have one.
     toolkit_stack: str | None = None
 
 
@@ -83,9 +92,10 @@ def _read(file: Path) -> dict[str, Any]:
 
 
 def synthesise(project: Project, out: Path) -> Path:
-    """Return the folder with the project's cloud assembly: `out`, or the folder in `app`.
+    """Run the project's build command and its app, and return the folder with the cloud assembly, which is `out`.
 
-    The app's output goes to standard error.
+    If `project.app` names a folder, that is taken as a finished assembly and returned, and nothing runs. The commands'
+    output goes to standard error.
 
     Raises:
         SynthesisFailed: the app fails, or does not produce an assembly that can be deployed.
@@ -102,7 +112,9 @@ def synthesise(project: Project, out: Path) -> Path:
 
 
 def _run(command: str, project: Project, out: Path) -> None:
+    """Run a shell command with the variables that the CDK's command line gives an app, for the embedded account."""
     environment = {
+        # This comes before the environment, so that the user can override it.
         "CDK_VALIDATION": "false",  # validating templates takes longer than the rest, and `cdk synth` does it
         **os.environ,
         "PATH": _search_path(),
@@ -135,13 +147,15 @@ def _search_path() -> str:
 
 
 def _check(assembly: Path, project: Project) -> None:
-    """Check that the assembly exists, has stacks, and lacks no values."""
+    """Raise `SynthesisFailed` unless the assembly has a manifest, and lacks no values of the context."""
     if not (assembly / MANIFEST).is_file():
         raise SynthesisFailed(
             f"`{project.app}` created no cloud assembly: {assembly / MANIFEST} is missing",
             "the app has to end with `app.synth()`",
         )
     manifest = _read(assembly / MANIFEST)
+    # The app lists there what it wanted to look up in an AWS account. The CDK's command line would fetch those values
+    # and run the app again, which this module does not do.
     if missing := [entry["key"] for entry in manifest.get("missing", [])]:
         raise SynthesisFailed(
             f"the application needs values from an AWS account: {', '.join(missing)}",

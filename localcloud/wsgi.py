@@ -1,6 +1,10 @@
-"""The `Request` and `Reply` types with which all of the cloud's services work, as a thin layer over WSGI.
+"""The `Request` and `Reply` types with which all of the embedded cloud's services work, as a thin layer over WSGI.
 
-`call` runs another WSGI application, which is how a service passes a request on to moto.
+WSGI (PEP 3333) is Python's interface between a web server and an application. The server passes a dictionary, the
+*environment*, which has each header under a key such as `HTTP_X_AMZ_TARGET`, and the body as the stream `wsgi.input`.
+`front.py` wraps it in a `Request`, gets a `Reply` from a service, and sends that.
+
+`call` runs another WSGI application. That is how a service passes a request on to moto, the library that imitates AWS.
 """
 
 import io
@@ -19,13 +23,15 @@ Application = Callable[[Environ, StartResponse], Iterable[bytes]]
 
 # Bodies are read in pieces of 256 KiB.
 CHUNK: Final = 1 << 18
+#: A Range header with a single range. Either end may be missing.
 RANGE: Final = re.compile(r"bytes=(\d*)-(\d*)")
 #: Control characters, which could end a header and inject another.
 CONTROLS: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 #: Key under which the server (and moto) stores the original spelling of header names, which WSGI loses:
 #: S3 distinguishes `x-amz-meta-a_b` from `x-amz-meta-a-b`.
 SPELLINGS: Final = "moto.preserved_header_names"
-#: Headers with the id of a request. API Gateway and CloudFront have their own.
+#: Headers with the id of a request. `Reply.send` adds the first, unless the reply has one of them, as those of API
+#: Gateway and CloudFront do.
 REQUEST_IDS: Final = frozenset({"x-amzn-requestid", "apigw-requestid", "x-amz-cf-id"})
 
 
@@ -74,6 +80,7 @@ class Request:
         """
         start = "HTTP_" + prefix.upper().replace("-", "_")
         spelled = self.environ.get(SPELLINGS) or {}
+        # Without a stored spelling, the name is the key without `HTTP_`, and with hyphens.
         return {
             spelled.get(name, name[5:].replace("_", "-")).lower(): str(value)
             for name, value in self.environ.items()
@@ -81,9 +88,10 @@ class Request:
         }
 
     def byte_range(self, size: int) -> tuple[int, int] | None:
-        """Return the first and the last requested byte of `size`. The first may be beyond the end.
+        """Return the first and the last byte, inclusive, that the Range header requests of content with `size` bytes.
 
-        Returns None for the whole content. S3 ignores invalid ranges, and requests with several ranges.
+        The first may be beyond the content's end, which the caller has to refuse. None means the whole content. As in
+        S3, that is also the result for an invalid range, and for several ranges.
         """
         match = RANGE.fullmatch(self.header("range").strip())
         if match is None or match.groups() == ("", ""):
@@ -99,6 +107,7 @@ class Request:
     def chunks(self) -> Iterator[bytes]:
         """Yield the body in pieces. It can be read once."""
         stream = self.environ["wsgi.input"]
+        # The server decodes the chunks, and ends the stream with the body. Otherwise only Content-Length shows its end.
         if "chunked" in self.header("transfer-encoding").lower():
             while piece := stream.read(CHUNK):
                 yield piece
@@ -146,7 +155,7 @@ class Reply:
         return 200 <= self.status < 300
 
     def send(self, start_response: StartResponse) -> Iterable[bytes]:
-        """Return the response to a WSGI server."""
+        """Pass the status and the headers to the WSGI server's `start_response`, and return the body for it to send."""
         headers = [*self.headers.items(), *(("Set-Cookie", cookie) for cookie in self.cookies)]
         if REQUEST_IDS.isdisjoint(name.lower() for name in self.headers):
             headers.append(("x-amzn-RequestId", request_id()))
@@ -166,6 +175,7 @@ def call(application: Application, environ: Environ) -> Reply:
             close()
     # An application may start its response again after an error, and the last call counts.
     status, headers = answered[-1]
+    # Set-Cookie may occur several times, which the dictionary of the other headers could not hold.
     cookies = tuple(value for name, value in headers if name.lower() == "set-cookie")
     others = {name: value for name, value in headers if name.lower() != "set-cookie"}
     return Reply(int(status.split(" ", 1)[0]), others, [body] if body else (), cookies)

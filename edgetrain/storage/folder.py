@@ -1,10 +1,16 @@
 """A folder as an `ObjectStore`: each key is the path of a file.
 
+`ObjectStore` (`base.py`) is the interface that S3 buckets also have, so the same code runs without a cloud. Parameters
+that only a bucket needs, such as `version_id` and `content_type`, are ignored here.
+
 A file is written under a hidden name, and gets its key only when it is complete. There are three variants:
 
 - `FolderStore` is the plain one.
-- `DurableFolder` survives a power failure. It is for devices, and for sites on servers.
+- In a `DurableFolder`, write-once objects survive a power failure. It is for devices, and for sites on servers.
 - `PrivateFolder` is the temporary folder of a simulation, which is trusted and can reuse its files.
+
+A `StoredObject` is (key, version, SHA-256, size). A `Written` has the object that a key has after a write-once put, and
+`created` says whether that put has stored it.
 """
 
 import hashlib
@@ -39,8 +45,10 @@ class FolderStore:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        #: Paths are joined as text where each round passes: `Path` takes longer than reading a record.
+        #: Frequent operations join paths as text, because building a `Path` takes longer than reading a record.
         self._prefix = f"{folder}/"
+        #: The SHA-256 of files by their keys, as far as they are known. If another process replaces a file, its entry
+        #: is stale.
         self._digests: dict[str, str] = {}
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -70,7 +78,7 @@ class FolderStore:
         return StoredObject(key, VERSION, digest, size)
 
     def know(self, key: str, sha256: str) -> None:
-        """Record the SHA-256 of a stored object, as a bucket stores it with the object."""
+        """Remember the SHA-256 of a stored object, so that `find` need not read the file."""
         self._digests[key] = sha256
 
     def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
@@ -114,13 +122,14 @@ class FolderStore:
                     yield folder + entry.name
 
     def listing(self, prefix: str) -> Iterator[ListedObject]:
-        """Return the objects whose keys begin with `prefix`, in order, with their SHA-256 as the tag."""
+        """Return the objects whose keys begin with `prefix`, in order. Their SHA-256 takes the place of S3's ETag."""
         found = filter(None, map(self.find, self.keys(prefix)))
         return (ListedObject(stored.key, stored.sha256, stored.size) for stored in found)
 
     def versions(self, prefix: str) -> Iterator[StoredVersion]:
         """Return the only version of each key that begins with `prefix`."""
         found = ((key, (self._folder / key).stat()) for key in self.keys(prefix))
+        # True marks it as the key's current version.
         return (StoredVersion(key, VERSION, file.st_mtime, True, file.st_size) for key, file in found)
 
     def delete(self, versions: Sequence[StoredVersion]) -> None:
@@ -204,10 +213,15 @@ class PrivateFolder(FolderStore, PrivateStore):
         with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:
             for entry in entries:
                 if not entry.name.endswith(RECORD):
+                    # The inode's number is a name that no other spare has.
                     os.rename(entry.path, f"{spares}/{entry.inode()}")  # noqa: PTH104
         self.forget(prefix)
 
     def _open_new(self, key: str, path: str) -> io.FileIO:
+        """Move a spare file to `path` and open it, or else create a new file.
+
+        A spare keeps its old content, which the writer overwrites, and cuts off at the end.
+        """
         if not key.endswith(RECORD) and os.path.isdir(self._spares_for(key)):  # noqa: PTH112
             with suppress(FileNotFoundError), os.scandir(self._spares_for(key)) as spares:
                 for spare in spares:
@@ -223,7 +237,7 @@ class PrivateFolder(FolderStore, PrivateStore):
 
 
 class FileSource:
-    """A file that is read by ranges."""
+    """A `ByteSource` for a file: it is read by ranges, and has `size` bytes."""
 
     def __init__(self, path: str, size: int) -> None:
         self.size = size
@@ -240,13 +254,17 @@ class FileSource:
 
 
 class FileWriter:
-    """`ObjectWriter` for a file, which gets its name once it is complete."""
+    """`ObjectWriter` for a file, which gets its name once it is complete.
+
+    After `write`, one of four methods ends it. `store` keeps an existing file, `finish` does so only if that has the
+    same content, `overwrite` replaces it, and `abort` stores nothing.
+    """
 
     #: Whether `finish` waits for the disk.
     is_durable = False
 
     def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
-        """`fresh` is overwritten from its beginning, and gets the name `path`.
+        """`fresh` is the open file with the hidden name. It is written from its start, and in the end becomes `path`.
 
         `know` receives the key and the stored file's SHA-256.
         """
@@ -293,6 +311,7 @@ class FileWriter:
             # Unlike a rename, a link fails if the name exists. That makes writing once atomic.
             os.link(self._fresh, self._path)
         except FileExistsError:
+            # A temporary store on the file's folder gives the size and the SHA-256 of the file that was there first.
             winner = FolderStore(Path(self._path).parent).find(Path(self._path).name)
             assert winner is not None, "the file existed a moment ago"  # noqa: S101
             return Written(replace(winner, key=self._key), created=False)
@@ -315,8 +334,9 @@ class FileWriter:
             os.unlink(self._fresh)  # noqa: PTH108
 
     def _close(self) -> int:
+        """Close the file, and return the number of written bytes."""
         with self._file:
             size = self._file.tell()
-            if os.fstat(self._file.fileno()).st_size > size:  # a reused file
+            if os.fstat(self._file.fileno()).st_size > size:  # a reused file still has old bytes at its end
                 self._file.truncate()
         return size

@@ -1,4 +1,9 @@
-"""The only module that uses private names of TensorFlow: those that `import tensorflow` does not offer."""
+"""The only module that uses private names of TensorFlow: those that `import tensorflow` does not offer.
+
+The task compiler and the exports import such names from here, so that a new version of TensorFlow needs changes in only
+one file. Names in `__all__` that are not defined here are passed on unchanged. To *trace* a function is to run it on
+symbolic tensors, which records its operators in a graph. Several helpers exist only to make that faster.
+"""
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -8,7 +13,8 @@ from unittest.mock import patch
 
 from edgetrain.common.installation import OF_TASKS, check_versions
 
-check_versions(OF_TASKS)  # another version may lack the following names
+# This raises a clear error before the imports, because another version of TensorFlow may lack their names.
+check_versions(OF_TASKS)
 
 import tensorflow as tf
 from tensorflow.compiler.tf2xla.ops.gen_xla_ops import xla_dynamic_update_slice
@@ -46,15 +52,16 @@ __all__ = [
 
 #: The modules with the functions through which TensorFlow creates all random operators.
 RANDOM_MODULES: Final = (gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2)
-#: The names of the operators that use files or the clock. A data set may do both.
+#: Matches the types of the operators that depend on something outside the process, such as files or the clock.
+#: A data set may use both.
 OUTSIDE: Final = re.compile("File|Restore|Save|Reader|Dataset|Remap|ImmutableConst|Timestamp|NonDeterministic")
 
 
 def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
-    """Return the graph of a function of tensors, which is to be read or converted, and never run.
+    """Trace a function of tensors, and return its graph, which is to be read or converted, and never run.
 
-    `tf.function` makes the same operators, but takes a third longer: it orders those with side effects,
-    and compiles the graph.
+    `arguments` is the function's input signature. `tf.function` makes the same operators, but takes a third longer: it
+    orders those with side effects, and compiles the graph.
     """
 
     # Each output gets its own Identity operator, even if it is a constant or one of the inputs.
@@ -68,9 +75,9 @@ def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
 
 @contextmanager
 def without_call_stacks() -> Iterator[None]:
-    """Give all new operators the same call stack.
+    """Give all operators that are created in the block the same Python call stack.
 
-    Recording each one's own takes a sixth of a trace, and only debuggers read it.
+    Recording a separate one for each takes a sixth of the time of a trace, and only debuggers read them.
     """
     stack = tf_stack.extract_stack()
     with patch.object(tf_stack, "extract_stack", lambda *_, **__: stack):
@@ -80,8 +87,9 @@ def without_call_stacks() -> Iterator[None]:
 def add_operation(
     kind: str, inputs: Sequence[Any], dtypes: Sequence[Any], name: str, attributes: Mapping[str, Any]
 ) -> Any:
-    """Add an operator to the current graph.
+    """Add an operator of the type `kind`, such as "MatMul", to the current graph, and return it.
 
+    `dtypes` are the types of its outputs.
     `create_op` does the same, but spends a quarter of its time on inspecting its arguments.
     """
     graph = tf.compat.v1.get_default_graph()
@@ -89,7 +97,10 @@ def add_operation(
 
 
 def dynamic_update_slice(whole: Any, part: Any, corner: Any) -> Any:
-    """Return `whole` with `part` in place of its numbers from `corner` on. LiteRT has the same operator."""
+    """Return a copy of `whole` in which `part` replaces the block that starts at the indices `corner`.
+
+    `corner` may be computed at run time. LiteRT has the same operator.
+    """
     return xla_dynamic_update_slice(whole, part, corner)
 
 
@@ -113,6 +124,7 @@ def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
     """Return the functions through which TensorFlow uses files or the clock in C, for `files.recording` to watch.
 
     Each entry has the function's module or class, its name, and a test of whether a call's arguments mean such a use.
+    A recording notes what a task's file depends on, and Python's own hooks do not see these accesses.
     """
     # The functions and classes of this C module have capitalised names.
     of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]

@@ -7,6 +7,17 @@ the template again to create the others under their old names.
 Some types, such as buckets and tables, are saved as soon as they are created (`DataKind`). If the process is killed
 during a deployment, they would exist without a stack. So their creation is announced in a `MAKING` row first, and the
 next start removes those that no saved stack has.
+
+CloudFormation's API (`api.py`) calls `begin` before an operation, `keep` after it, and `restore` when the cloud starts.
+The terms:
+
+- The *store* has the embedded cloud's durable rows. A `Row` is (kind, owner, name, JSON text). `put` only queues a
+  row, and `settle` waits until all are on disk.
+- *moto* is the library that imitates most of AWS's services in memory. Its *record* of a resource is its model object.
+- A resource's *kind* is its type, such as `AWS::S3::Bucket`. Its *logical id* is its name in the template, and its
+  *physical id* that in its service. Its *generation* counts its replacements, and is part of a generated name.
+- `stack.wanted` has the template and the parameters that were deployed last, and is None before the first deployment.
+  `stack.former` has the resources that were deleted or retained.
 """
 
 import json
@@ -31,17 +42,19 @@ logger = logging.getLogger(__name__)
 
 #: Row kind for resources that an unfinished operation began to create. If the process ends first, they are removed.
 MAKING: Final = "making"
-#: Row kind for deleted stacks that have retained resources, which clients find by them.
-#: CloudFormation lists them for 90 days.
+#: Row kind for deleted stacks that have retained resources. Clients find those resources by listing the deleted stack,
+#: which CloudFormation allows for 90 days (`LISTED`).
 DELETED: Final = "deleted-stack"
 LISTED: Final = timedelta(days=90)
-#: Marks a resource that could not be created again. Its generation still determines its name.
+#: In a stack's row, this key marks a resource that a restart could not create again. Its entry stays, because its
+#: generation determines the name under which the next start creates it.
 IS_GONE: Final = "is_gone"
 #: Attributes of a stack that are saved unchanged.
 PLAIN: Final = ("stack_id", "name", "status", "reason", "is_protected", "disables_rollback")
 
 
-#: Types that need more than their records restored: a thread polls a queue.
+#: Types that are created again even if their service was restored. An event source mapping needs its thread, which
+#: polls a queue.
 MADE_AGAIN: Final = frozenset({"AWS::Lambda::EventSourceMapping"})
 
 
@@ -80,7 +93,8 @@ class DataKind:
 
 
 class StackKeeper:
-    """Saves the stacks that an operation changed, before its request is answered.
+    """Saves the stacks that an operation has changed, before its request is answered, and restores them at a start.
+
     The caller holds CloudFormation's lock.
     """
 
@@ -95,7 +109,8 @@ class StackKeeper:
         self._store = store
         self._services = services
         self._kinds = {kind.kind: kind for kind in kinds}
-        #: For each saved stack: the name of its row, and the state of the stack when the row was written.
+        #: By stack id: the name of the stack's row, which is empty for a deleted stack, and its `_state` when it was
+        #: saved.
         self._kept: dict[str, tuple[str, tuple[Any, ...]]] = {}
 
     def begin(self) -> None:
@@ -103,7 +118,11 @@ class StackKeeper:
         self._services.begin_deployment()
 
     def making(self, declared: Declared, named_by: str) -> None:
-        """Record that a resource is about to be created. `named_by` is the property that may give it another name."""
+        """Record that a resource is about to be created, if its type is a `DataKind`.
+
+        `named_by` is the property with which a template can name the resource, such as `BucketName`. Without that
+        property, the resource gets the generated `declared.name`.
+        """
         if declared.kind in self._kinds:
             name = str(declared.properties.get(named_by, declared.name))
             # The row is only queued. Rows are written in order, so it is on disk before the resource's own rows.
@@ -117,6 +136,7 @@ class StackKeeper:
                 name, before = self._kept.get(stack.stack_id, ("", ()))
                 if before == state:
                     continue
+                # The stack's row now accounts for its resources, so their announcements are removed.
                 self._store.drop(MAKING, stack.stack_id)
                 if stack.is_deleted:
                     self._keep_deleted(stack, name)
@@ -130,7 +150,7 @@ class StackKeeper:
         self._store.settle()
 
     def _keep_deleted(self, stack: Stack, name: str) -> None:
-        """Delete a stack's row, and save the names of its resources if it has retained any."""
+        """Delete a stack's row, which is called `name`. If it has retained resources, save a `DELETED` row instead."""
         if name:
             self._store.delete(STACK, "", name)
         if any(resource.status == "DELETE_SKIPPED" for resource in stack.former.values()):
@@ -164,6 +184,7 @@ class StackKeeper:
         return len(saved), failures
 
     def _restore_deleted(self, stacks: Stacks) -> None:
+        """Register the saved deleted stacks again, and remove those that are older than `LISTED`."""
         for row in list(self._store.rows(DELETED)):
             stack = _deleted_stack_of(json.loads(row.text))
             if stack.deleted_at is None or stack.deleted_at < datetime.now(UTC) - LISTED:
@@ -175,9 +196,11 @@ class StackKeeper:
     def _remove_unfinished(self, saved_ids: set[str]) -> None:
         """Remove the resources of unfinished operations.
 
-        A client that repeats the request creates them again under the same name.
+        Those in `saved_ids`, the physical ids in the saved stacks, stay. A client that repeats its request creates the
+        others again under the same names.
         """
         order = list(self._kinds)
+        # Each entry is (row, kind, name), because `making` stores [kind, name].
         leftovers = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
         # In the reverse order of the kinds, so that parts are removed before their parents.
         for row, kind, name in sorted(leftovers, key=lambda entry: -order.index(entry[1])):
@@ -205,7 +228,10 @@ class StackKeeper:
                 yield replace(resource, attributes=Attributes(record))
 
     def _came_back(self, row: Mapping[str, Any]) -> bool:
-        """Return whether a resource was restored with its service. A custom resource needs only its row."""
+        """Return whether a resource was restored with its service. `row` is its entry in the stack's row.
+
+        A custom resource needs nothing but that entry.
+        """
         if has_handler(row["kind"]):
             return True
         # `AWS::Lambda::Function` belongs to the service `lambda`.
@@ -214,7 +240,8 @@ class StackKeeper:
 
     def _bring_back(self, stacks: Stacks, stack: Stack, row: Mapping[str, Any]) -> str | None:
         """Deploy a stack again. Return the reason if it is incomplete, else None."""
-        # Such a stack, for example one whose creation was rolled back, keeps its status and is not deployed.
+        # A stack that cannot be updated, such as one whose creation was rolled back, keeps its status and is not
+        # deployed.
         if stack.status not in UPDATABLE:
             return None
         generations = {resource["logical_id"]: resource["generation"] for resource in row["resources"]}
@@ -231,11 +258,12 @@ class StackKeeper:
 
 
 def _state(stack: Stack) -> tuple[Any, ...]:
-    """Return the values that change with every operation on a stack."""
+    """Return a few values of which at least one changes with every operation on a stack. `keep` compares them."""
     return (stack.status, len(stack.events), stack.is_protected)
 
 
 def _stack_row(stack: Stack) -> dict[str, Any]:
+    """Return the content of a stack's row, which `_stack_of` reads."""
     wanted = stack.wanted
     if wanted is None:
         raise ValueError(f"stack {stack.name} has never had a template")
@@ -256,6 +284,7 @@ def _stack_row(stack: Stack) -> dict[str, Any]:
 
 
 def _deleted_row(stack: Stack) -> dict[str, Any]:
+    """Return the content of a `DELETED` row, which `_deleted_stack_of` reads."""
     names = ("logical_id", "kind", "physical_id", "status")
     return {
         **{name: getattr(stack, name) for name in (*PLAIN, "created_at", "deleted_at")},
@@ -273,12 +302,16 @@ def _deleted_stack_of(row: Mapping[str, Any]) -> Stack:
 
 
 def _unfinished_row(stack: Stack, row: Mapping[str, Any]) -> dict[str, Any]:
-    """Describe an incomplete stack, so that the next start creates its missing resources."""
+    """Return the row of a stack that came back incomplete: the saved `row`, with its missing resources marked.
+
+    The next start then tries again to create them.
+    """
     gone = [{**known, IS_GONE: True} for known in row["resources"] if known["logical_id"] not in stack.resources]
     return {**row, "resources": [*map(_resource_row, stack.resources.values()), *gone]}
 
 
 def _resource_row(resource: Resource) -> dict[str, Any]:
+    """Return a resource's entry in its stack's row. The keys are fields of `Resource`."""
     names = ("logical_id", "kind", "physical_id", "generation", "deletion_policy", "replace_policy", "status")
     about: dict[str, Any] = {name: getattr(resource, name) for name in names}
     # The attributes of moto's models cannot be listed. None makes `_surviving_resources` look up moto's record.

@@ -1,4 +1,12 @@
-"""Apply a bucket's CORS rules to requests of web pages from other origins."""
+"""Apply a bucket's CORS rules to requests of web pages from other origins.
+
+Before a browser sends most such requests, it asks for permission with a *preflight*: an OPTIONS request that names the
+intended method and headers. S3's API (`api.py`) answers those with `preflight`. It passes every other response through
+`with_cors`, as IAM does with its refusals, because a page can read a response only if it has these headers.
+
+The rules are stored with the bucket in moto, the library that imitates S3. The first rule that matches applies. An
+`Address` is the request's bucket and key.
+"""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,13 +18,17 @@ from localcloud.s3.addressing import Address
 from localcloud.s3.errors import S3Error
 from localcloud.wsgi import Reply, Request
 
+#: The request headers on which a response depends, for caches.
 VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
 
 
 @dataclass(frozen=True)
 class Rule:
-    """A CORS rule. Origins and headers may have one `*` as a wildcard.
-    `seconds` is the lifetime of a preflight response.
+    """One CORS rule of a bucket.
+
+    `methods`, `origins` and `headers` are what a request may have. Origins and headers may contain `*` as a wildcard.
+    `exposed` are the response's headers that the page may read, and `seconds` is how long a browser may cache the
+    answer to a preflight.
     """
 
     methods: tuple[str, ...]
@@ -26,6 +38,7 @@ class Rule:
     seconds: str | None
 
     def takes(self, origin: str, method: str, headers: Iterable[str]) -> bool:
+        """Return whether the rule allows this origin, this method and all these headers."""
         return (
             method in self.methods
             and any(matches(allowed, origin) for allowed in self.origins)
@@ -40,6 +53,7 @@ class Rule:
             "Access-Control-Allow-Methods": ", ".join(self.methods),
             "Vary": VARY,
         }
+        # Browsers do not accept credentials together with the origin `*`.
         if not allows_any_origin:
             allowed["Access-Control-Allow-Credentials"] = "true"
         if requested_headers := ", ".join(headers):
@@ -89,11 +103,13 @@ def with_cors(request: Request, address: Address, reply: Reply) -> Reply:
 
 
 def _asked_headers(request: Request) -> list[str]:
+    """Return the names of the headers that a preflight asks to send, in lower case."""
     requested = request.header("access-control-request-headers")
     return [part.strip().lower() for part in requested.split(",") if part.strip()]
 
 
 def _rules(address: Address) -> list[Rule]:
+    """Return the rules of the addressed bucket. A bucket that does not exist has none."""
     bucket: Any = objects.backend().buckets.get(address.bucket)
     return [
         Rule(

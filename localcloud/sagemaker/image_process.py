@@ -1,4 +1,11 @@
-"""Run an image's program as a process, and collect its output."""
+"""Run a container image's program as a process of this machine, and collect its output.
+
+The embedded cloud starts no real containers. An `ImageProcess` stands in for one, for SageMaker's endpoints
+(`container.py`) and training jobs (`training/life.py`). `image.py` finds the Python program in the image's Dockerfile.
+
+The process starts in a new process group, so that all its children can be killed with it. One thread for each process
+passes its output on to the log, enforces the memory limit, and cleans up at the end.
+"""
 
 import os
 import select
@@ -17,10 +24,11 @@ from localcloud.children import spawn
 from localcloud.functions.logs import Event, ProcessLog
 from localcloud.functions.memory import Usage
 
+#: The script that the process runs first. It ties the process's life to the cloud's, and then runs the program.
 BOOTSTRAP: Final = Path(__file__).with_name("bootstrap.py")
 #: Number of output lines that are included in the failure reason.
 LAST_LINES: Final = 3
-#: Between two measurements of a container whose memory is limited.
+#: The longest time between two measurements of a container whose memory is limited.
 TICK_MILLISECONDS: Final = 250
 
 
@@ -31,7 +39,7 @@ class Program:
     arguments: Sequence[str]
     folder: Path
     variables: Mapping[str, str]
-    #: It is killed if it uses more.
+    #: The container is killed if its processes use more memory than this. None means no limit.
     memory_mb: int | None = None
 
 
@@ -44,7 +52,15 @@ class ImageProcess:
         write_log: Callable[[Sequence[Event]], None],
         when_ended: Callable[[], None] = lambda: None,
     ) -> None:
-        """Start the process. `when_ended` is called after it has ended and all of its output was read."""
+        """Start the process.
+
+        Args:
+            program: What to run.
+            write_log: Gets lines of the output, each as (milliseconds since 1970, text).
+            when_ended: Called after the process has ended and all of its output was read.
+
+        Both functions are called on the reading thread.
+        """
         self._last: list[str] = []
         self._write_log = write_log
         self._when_ended = when_ended
@@ -94,7 +110,7 @@ class ImageProcess:
         return status
 
     def close(self, seconds: float) -> None:
-        """Terminate the process, and kill it if it does not end in time. Further calls have no effect."""
+        """Terminate the process, and kill it if it has not ended after `seconds`. Further calls have no effect."""
         self.terminate()
         if not self.ends_within(seconds):
             self.kill()
@@ -111,6 +127,7 @@ class ImageProcess:
             self._child.kill_group()
 
     def _printed(self, events: Sequence[Event]) -> None:
+        """Keep the last lines for `last_words`, and pass all on to the log."""
         self._last = [*self._last, *(text for _, text in events)][-LAST_LINES:]
         self._write_log(events)
 
@@ -134,6 +151,7 @@ class ImageProcess:
             ready = poll.poll(None if self._memory_mb is None else TICK_MILLISECONDS)
             if any(descriptor == self._ending for descriptor, _ in ready):
                 self._child.kill_group()
+                # It would stay readable, and make every further poll return at once.
                 poll.unregister(self._ending)
             # `drain` returns false at the end of the pipe, which comes only when the child processes have ended, too.
             if not self._log.drain():

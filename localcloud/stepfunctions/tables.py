@@ -1,4 +1,19 @@
-"""The journal's tables, and their rows."""
+"""The SQLite tables of the embedded cloud's Step Functions, and the classes of their rows.
+
+The *journal* (`journal.py`) is the database from which executions are listed, and continued after a restart. It creates
+these tables. Times are seconds since 1970.
+
+- `definitions`: the JSON of each state machine that was executed, by its SHA-256.
+- `executions`: one `ExecutionRow` each. Other tables refer to its `key` in their column `execution`.
+- `events`: the executions' histories. `previous` is the id of the event that led to this one.
+- `map_runs`: one `MapRunRow` each. A *map run* is one attempt of a Distributed Map state, which runs its items as child
+  executions.
+- `map_items`: a map run's items as JSON, until it has succeeded.
+- `places`: the current state and data of each branch of an execution. `places.Place` explains the columns.
+- `activities`: one `ActivityRow` each.
+
+To *redrive* is to continue a failed execution from where it has failed.
+"""
 
 from dataclasses import dataclass
 from typing import Final
@@ -80,7 +95,7 @@ create table if not exists activities (arn text primary key, created real not nu
 
 @dataclass(frozen=True, kw_only=True)
 class ActivityRow:
-    """An activity, created at `created` (epoch seconds)."""
+    """An activity, which is a queue of tasks that outside workers poll. It was created at `created`."""
 
     arn: str
     created: float
@@ -92,11 +107,11 @@ class ActivityRow:
 
 @dataclass(frozen=True, kw_only=True)
 class ExecutionRow:
-    """A row for an execution; times are epoch seconds.
+    """A row for an execution.
 
-    For an execution of a map run, `item` is its index, and `items` its number of items, which may exceed one in a
-    batch. Its `machine_arn` ends with `/label`. `redrives` counts the redrives, and `redriven` is the time of the last
-    one.
+    For a child execution of a map run, `item` is its index, and `items` is its number of items, which exceeds one only
+    if the state batches them. Its `machine_arn` is the state machine's, followed by `/` and the Map state's label.
+    `redrives` counts the redrives, and `redriven` is the time of the last one.
 
     `Journal` inserts the fields by position, so they are in the order of the table's columns.
     """
@@ -124,12 +139,19 @@ class ExecutionRow:
     @property
     def role(self) -> MachineRole:
         """Return the role for calling services. Executions of a map run use that of the same state machine."""
+        # Cutting off the label gives the ARN of the state machine itself.
         return MachineRole(self.role_arn, self.machine_arn.partition("/")[0])
 
 
 @dataclass(frozen=True, kw_only=True)
 class MapRunRow:
-    """A row for a map run, with its numbers of items and executions."""
+    """A row for a map run. Its fields are in the order of the table's columns, too.
+
+    `execution_arn` is the parent execution, and `state` is the name of its Map state. `machine_arn` is that of the
+    child executions. `items` counts all items, and `executions` the child executions, which are fewer if items are
+    batched.
+    `tolerated_count` and `tolerated_percentage` limit the items that may fail without failing the map run.
+    """
 
     arn: str
     execution_arn: str

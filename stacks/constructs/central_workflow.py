@@ -1,7 +1,16 @@
 """The state machine `CentralTraining`: train on SageMaker, measure, register, promote (docs/central.md).
 
-Only ids are passed on: the steps store their results in RunsBucket.
-A task passes on its function's reply, as in `FederatedTraining`.
+`stacks/central.py` creates it. The usual path is:
+
+    StartTraining -> TrainModel -> ScoreModel -> RegisterModel -> PromoteModel or RejectModel -> WriteTrainingReport
+
+TrainModel is a SageMaker training job. The others invoke Lambda functions, whose logic is in
+`edgetrain/server/central/`. An error in any state before the report leads to FailTraining, and from there to the
+report.
+
+The steps store their results in RunsBucket, so little more than ids is passed on. A state's output is its function's
+reply, as in `FederatedTraining`. So a path such as `$.version` reads the reply of the preceding function. A caught
+error is added to the failed state's input at the path `CAUGHT`.
 """
 
 import json
@@ -43,6 +52,7 @@ START_REQUEST: Final = {
     "input": "$$.Execution.Input",
 }
 REPORT_REQUEST: Final = {name: START_REQUEST[name] for name in ("execution_name", "input")}
+#: The request of the functions that need only the training's id.
 TRAINING: Final = {"training_id": "$.training_id"}
 #: StartTraining has written all parameters of the job to `$.job`. Of the job's result, only its status is kept.
 TRAIN_STATE_FIELDS: Final = {
@@ -69,7 +79,10 @@ class CentralFunctions:
 
 
 class CentralWorkflow(Construct):
-    """The state machine, its role and its log group."""
+    """The state machine, its role and its log group.
+
+    `job_role` is the role with which SageMaker runs the training jobs. `storage` has the key for the logs.
+    """
 
     def __init__(
         self, scope: Construct, construct_id: str, *, functions: CentralFunctions, job_role: iam.Role, storage: Storage
@@ -112,6 +125,7 @@ class CentralWorkflow(Construct):
             self,
             "RejectModel",
             functions.reject_model,
+            # `decision` is the whole reply of the preceding function.
             {**TRAINING, "version": "$.version", "why": "$.why", "decision": "$"},
         )
         report = self._write_report()
@@ -127,6 +141,7 @@ class CentralWorkflow(Construct):
         # A version that was good enough is still rejected if its promotion did not make it live.
         promote.next(sfn.Choice(self, "Live?").when(is_live, report).otherwise(reject))
         reject.next(report)
+        # A training is not due if its input has `min_feedback`, and fewer accepted images than that are new.
         due = sfn.Choice(self, "Due?")
         due.when(sfn.Condition.boolean_equals("$.is_due", True), train)
         due.otherwise(
@@ -137,7 +152,10 @@ class CentralWorkflow(Construct):
         return start.next(due)
 
     def _write_report(self) -> sfn.Chain:
-        """Write the report. If that fails, the execution ends as it would have ended without it."""
+        """Build the state that writes the report, and the end states after it.
+
+        If the report fails, the execution ends as it would have ended without it.
+        """
         write = create_invoke_state(
             self, "WriteTrainingReport", self._functions.write_training_report, REPORT_REQUEST, keeps_reply=False
         )
@@ -154,9 +172,10 @@ class CentralWorkflow(Construct):
         return write.next(ended)
 
     def _fail_training(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
-        """Record the error, write the report, and end FAILED with one error and one message.
+        """Build the state FailTraining, which records a caught error, and continues with the `report`.
 
-        If recording fails, use the caught error.
+        The execution then fails with the error and the message that the function returns. If the function itself fails,
+        the execution fails at once, with the error that was first caught.
         """
         record = create_invoke_state(
             self,
@@ -192,6 +211,7 @@ class CentralWorkflow(Construct):
                 )
             },
         )
+        # These calls give cdk-nag, which checks the templates, the reasons for the role's wildcards.
         acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
         acknowledge_jobs(role)
         return role

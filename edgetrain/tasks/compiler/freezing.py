@@ -1,4 +1,13 @@
-"""Freeze a model with its weights, for inference only: TensorFlow's frozen graph, and the same as a LiteRT file.
+"""Freeze a Keras model for inference: turn its weights into constants of a TensorFlow graph, and convert it for LiteRT.
+
+`templates.py` freezes a model with random weights, to make the *template* into which a run's weights are later copied
+without TensorFlow. `tasks/export/keras_files.py` freezes a trained model for an export.
+
+There are two ways. If every layer has a *fast form*, a hand-written one in `lowering/`, then `freeze` traces the Keras
+model itself. For any other model, `freeze_general` traces a `Differentiated`, which is the model as a function of its
+input and its weights. The *converter* is TensorFlow's, which makes the `.tflite` file. It folds and merges constants,
+but a template has to find each weight unchanged in the file. The maxima that change nothing in this module prevent that
+folding.
 
 Importing this module imports TensorFlow.
 """
@@ -31,13 +40,17 @@ NUMBERS: Final = "numbers"
 PROBABILITIES: Final = "probabilities"
 #: The lowest finite number.
 MIN_FLOAT: Final = float(np.finfo(np.float32).min)
-#: Below every weight and input. (The converter would remove a minimum with `MIN_FLOAT`.)
+#: A number below every weight and input. `MIN_FLOAT` cannot serve, because the converter would remove a minimum with
+#: it.
 BELOW_ALL: Final = -1e30
 
 
 @dataclass(frozen=True)
 class Frozen:
-    """`operators` is TensorFlow's graph, `program` a .tflite file; both have the same input and outputs."""
+    """A frozen model in two forms with the same input and outputs.
+
+    `operators` is TensorFlow's graph, and `program` the content of a .tflite file.
+    """
 
     operators: Any
     program: bytes
@@ -58,8 +71,10 @@ def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
         model: The Keras model, which returns logits.
         spec: Its `task.json`.
         apart: Whether to keep each weight in a separate constant, at the cost of a few cheap operators. A template
-            needs that. It applies if every layer has a fast form; `freeze_general` does the same for other models.
+            needs that. It has an effect only if every layer has a fast form. For other models, call `freeze_general`
+            with `computed`.
     """
+    # `slow_because` returns the reason why the model has no fast form, or None.
     if slow_because(model, spec) is not None:
         return freeze_general(model, spec)
     return _frozen(
@@ -100,6 +115,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
     def answer(example: Tensor) -> list[Tensor]:
         with tf.name_scope("model"):  # a layer may have the same name as an output
             answered = model_answer(example)
+        # The identity operators give the outputs their names in the graph.
         return [tf.identity(value, name) for name, value in outputs(answered).items()]
 
     wanted = tf.TensorSpec([1, *spec.x.shape], tf.float32, name=INPUT)
@@ -107,12 +123,16 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
         concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
     # This call on zeros only finds the outputs' names, in order.
     names = list(outputs(tf.zeros([1, *model.output_shape[1:]])))
-    if concrete.captured_inputs:  # Keras's variables: the model has a fast form
+    # A trace of the Keras model captures its variables, which still have to become constants. In `freeze_general`, the
+    # weights are constants already.
+    if concrete.captured_inputs:
         graph = convert_variables_to_constants_v2(concrete).graph
         program = stored_frozen_program_of(graph.as_graph_def(), [INPUT], names)
     else:
         graph = concrete.graph
         program = frozen_program_of(concrete.graph, [INPUT], names)
+    # `shrink_file` makes the file smaller without changing its results. A model that release 0.5 could build must get
+    # the same bytes as then, so that its program keeps its id.
     return Frozen(graph, shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model)))
 
 
@@ -122,6 +142,8 @@ def _with_separated_layers(model: Any, x: Tensor) -> Tensor:
     Without them the converter would merge the constants of two layers:
     those of a Dense layer and a preceding layer without activation, and those of a Rescaling and its neighbours.
     """
+    # A *row* is a sequence of layers without branches. Its `sources` are the rows before it, and `meeting` is the layer
+    # that joins several of them. `ends` has each row's output by its number. The last row ends in the model's output.
     ends = {MODEL_INPUT: x}
     for number, row in enumerate(rows_of(model)):
         met = [ends[source] for source in row.sources]
@@ -137,11 +159,12 @@ def _with_separated_layers(model: Any, x: Tensor) -> Tensor:
 
 
 def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tensor]]:
-    """Return a function that converts a program's output into a frozen model's outputs, by name."""
+    """Return a function that converts the model's raw output, such as logits, into a frozen model's outputs by name."""
     if spec.kind == "detection":
         return lambda answer: _objects(answer, only_peaks=not spec.averages_boxes)
     if spec.kind == "regression":
         return lambda answer: {NUMBERS: answer}
+    # The activation that turns the logits into probabilities: "softmax", "sigmoid", or None.
     ending = keras_loss_of(model, spec).ending
     if ending is None:
         return lambda answer: {LOGITS: answer}
@@ -149,12 +172,14 @@ def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tenso
 
 
 def _objects(answer: Tensor, *, only_peaks: bool) -> dict[str, Tensor]:
-    """Split a map into boxes and logits.
+    """Split a detector's output into boxes [batch, cells, 4] and logits [batch, cells, classes].
 
-    With `only_peaks`, replace logits below their highest neighbour's by NO_CENTRE.
+    `answer` is a map [batch, height, width, classes + 4]: each cell has a logit for each class, and then a box. With
+    `only_peaks`, a logit that is below the highest in its 3 x 3 neighbourhood becomes `NO_CENTRE`, a very low logit. So
+    only the centres of objects are left.
 
-    A comparison needs no large numbers, so the graph can be quantised.
-    Neighbours that become equal in int8 are both centres, and the suppression of overlapping boxes keeps one of them.
+    That is done by a comparison, which needs no large numbers, so the graph can be quantised. Neighbours that become
+    equal in int8 are both centres, and the suppression of overlapping boxes keeps one of them.
     """
     batch, height, width, channels = answer.shape
     classes = channels - BOX_NUMBERS

@@ -2,6 +2,10 @@
 
 A fact is a kind from `KINDS` with its arguments, such as `("content", "weights.h5")` or `("variable", "HOME")`.
 `recording` collects facts, and `memory` compares their checksums in a later process.
+
+The purpose is a cache (ADR 29). Executing a task's file imports Keras, which is slow, so its results are remembered.
+They are valid only while everything that the file has looked at is unchanged. Each function in `KINDS` returns a value
+whose `repr` changes if its fact does.
 """
 
 import hashlib
@@ -18,14 +22,15 @@ from typing import Final
 
 import edgetrain
 
-#: A kind from `KINDS`, and the arguments of its function. A relative path is meant from the current folder.
+#: A kind from `KINDS`, and the arguments of its function. A relative path starts at the current folder.
 Fact = tuple[str, ...]
 
-#: A larger file is compared by its place on the disk and its times.
-#: A smaller one could change twice within one tick of their clock.
+#: Files up to this size are hashed. Their times are not enough, because such a file can change twice within one tick of
+#: the file system's clock. A larger file is compared by its inode, its size and its times.
 HASHED_BYTES: Final = 64 * 2**20
-#: It changes only what TensorFlow prints, and `edgetrain.common.quiet` sets it.
+#: This variable is not a fact: it changes only what TensorFlow prints, and `edgetrain.common.quiet` sets it.
 LOG_LEVEL: Final = "TF_CPP_MIN_LOG_LEVEL"
+#: The folder of Edgetrain's own sources.
 OURS: Final = Path(edgetrain.__file__).parent
 
 
@@ -34,7 +39,8 @@ def observe(fact: Fact) -> str:
     kind, *arguments = fact
     try:
         value = KINDS[kind](*arguments)
-    except (OSError, ValueError) as error:  # such as that of a missing file, which the task has seen, too
+    except (OSError, ValueError) as error:
+        # An error is a value, too. For example, the task may depend on a file being absent.
         value = type(error).__name__
     return hashlib.sha256(repr(value).encode(errors="backslashreplace")).hexdigest()
 
@@ -46,6 +52,7 @@ def is_installed(file: str) -> bool:
 
 @cache
 def _installations() -> tuple[str, ...]:
+    """Return the prefixes of the paths of installed files. Modules that are frozen into Python have `<frozen `."""
     folders = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
     folders += [*site.getsitepackages(), site.getusersitepackages(), str(OURS)]
     return ("<frozen ", *(f"{folder}{os.sep}" for folder in folders))
@@ -62,6 +69,7 @@ def _content(path: str) -> object:
     """Return a value that changes whenever a file's content does."""
     status = Path(path).stat()
     if not stat.S_ISREG(status.st_mode):
+        # A folder, a device or a pipe is not read, and only its type counts.
         return stat.S_IFMT(status.st_mode)
     if status.st_size > HASHED_BYTES:
         return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
@@ -79,7 +87,10 @@ def _listing(path: str) -> object:
 
 
 def _module(name: str, *folders: str) -> object:
-    """Return where a module is in these folders, or else on Python's path."""
+    """Return the file and the package folders of a module, or None if it is not found. It is not imported.
+
+    It is searched for in `folders`, or on Python's path if there are none.
+    """
     spec = PathFinder.find_spec(name.rpartition(".")[2], [*folders] or None)
     return spec and (spec.origin, list(spec.submodule_search_locations or ()))
 
@@ -111,11 +122,13 @@ def _variables_of_keras() -> object:
 
 
 def _settings_of_keras() -> object:
+    """Return the content of Keras's `keras.json`, as `_content` does."""
     home = Path("~").expanduser()
     usual = (home if os.access(home, os.W_OK) else Path("/tmp")) / ".keras"  # noqa: S108 (where Keras looks)
     return _content(str(Path(os.environ.get("KERAS_HOME", usual), "keras.json").expanduser()))
 
 
+#: Each kind of fact, with the function that observes it.
 KINDS: Final[Mapping[str, Callable[..., object]]] = {
     "content": _content,
     "status": _status,

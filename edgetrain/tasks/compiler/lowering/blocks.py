@@ -2,6 +2,14 @@
 
 A block stands for one Keras layer, or for a few that are computed together. It has a forward pass, and a backward pass
 that is written by hand.
+
+To *lower* a model is to rewrite it, with its gradients, in operators that LiteRT runs fast (see the package's
+docstring). `walk.py` chooses the blocks for a model's layers, and a `Chain` runs them one after the other. The blocks'
+methods run while the training program is traced, so they build a graph, and compute nothing. A block's *activation* is
+its output.
+
+Images are stored in the *layout of rows*, [height, width * batch, channels]. A vertical shift is then a slice of axis
+0, and a horizontal one a slice of axis 1 by `batch`, which lets a convolution be written as matrix products.
 """
 
 from dataclasses import dataclass
@@ -28,7 +36,11 @@ class ImageShape:
 
 
 class Block(Protocol):
-    """One step of a chain. `weights` are this block's own, kernel and bias."""
+    """One step of a chain.
+
+    `weights` has the block's own weights in the order of `weight_names`, and `backward` returns their gradients in the
+    same order. Call `forward` before `backward`.
+    """
 
     @property
     def weight_names(self) -> tuple[str, ...]:
@@ -40,8 +52,9 @@ class Block(Protocol):
         ...
 
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
-        """Return the gradients of the input and of the weights, given `d`, the gradient of the activation.
+        """Return the gradients of the input and of the weights, given `d`.
 
+        `d` is the gradient of the loss with respect to the activation.
         The input's gradient may be None unless `need_input` is set.
         """
         ...
