@@ -12,7 +12,7 @@ import difflib
 import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Final, get_args
+from typing import Any, Final, get_args, get_origin
 
 from pydantic import ValidationError
 from pydantic.fields import FieldInfo
@@ -94,8 +94,13 @@ def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
 
 def _contract_at(path: Sequence[str], kind: type[Contract]) -> type[Contract]:
     """Return the contract of the object at a path; `kind` itself for an empty path."""
-    for name in path:
-        kind = _contract_of(_fields(kind)[name]) or kind
+    names = iter(path)
+    for name in names:
+        field = _fields(kind)[name]
+        kind = _contract_of(field) or kind
+        # After a field with several contracts, the path has a key or a position, which is no field's name.
+        if get_origin(field.annotation) in (dict, list, tuple):
+            next(names, None)
     return kind
 
 

@@ -116,6 +116,7 @@ def test_a_base_version_is_a_channel(central):
         ({"instance_type": "big"}, "instance_type is 'big': string should match"),
         ({"rounds": 3}, "rounds is not a field of the input: expected one of task, model, epochs"),
         ({"max_seconds": 1}, "max_seconds is 1: input should be greater than or equal to 60"),
+        ({"release_terms": {"live": {"classes": {"zz": 1}}}}, "classes.zz is 1: expected an object with examples"),
     ],
 )
 def test_wrong_input_is_one_sentence(central, given, sentence):
