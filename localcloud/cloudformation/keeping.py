@@ -217,6 +217,9 @@ class StackKeeper:
         restored record.
         """
         for saved in row["resources"]:
+            # If something has its name by now, that was made by hand, and does not belong to the stack.
+            if saved.get(IS_GONE):
+                continue
             kind = self._kinds.get(saved["kind"])
             exists = self._came_back(saved) if kind is None else kind.exists(saved["physical_id"])
             if not exists:
@@ -236,7 +239,7 @@ class StackKeeper:
             return True
         # `AWS::Lambda::Function` belongs to the service `lambda`.
         service = row["kind"].split("::")[1].lower()
-        return service in self._services.restored and row["kind"] not in MADE_AGAIN and not row.get(IS_GONE)
+        return service in self._services.restored and row["kind"] not in MADE_AGAIN
 
     def _bring_back(self, stacks: Stacks, stack: Stack, row: Mapping[str, Any]) -> str | None:
         """Deploy a stack again. Return the reason if it is incomplete, else None."""

@@ -185,3 +185,21 @@ def test_a_stack_that_cannot_be_restored_is_reported_and_can_be_updated(data):
     again = broken.again()
     assert (status(again), again.stacks) == ("CREATE_COMPLETE", (1, []))
     assert again.s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"x"
+
+
+def test_a_bucket_that_was_made_by_hand_in_place_of_a_lost_one_does_not_stop_a_start(data):
+    named = {"Type": "AWS::S3::Bucket", "Properties": {"BucketName": "lost"}}
+    data.client("cloudformation").create_stack(StackName="S", TemplateBody=template(Named=named))
+    data.s3.delete_bucket(Bucket="lost")
+
+    def unknown(value: Any) -> Any:
+        if "lost" in json.dumps(value):
+            raise ValueError("nobody knows what this is here")
+        return value
+
+    broken = data.again(unknown)
+    broken.s3.create_bucket(Bucket="lost")
+    broken.s3.put_object(Bucket="lost", Key="k", Body=b"x")
+    again = broken.again()
+    assert (status(again), len(again.stacks[1])) == ("UPDATE_FAILED", 1)
+    assert again.s3.get_object(Bucket="lost", Key="k")["Body"].read() == b"x"
