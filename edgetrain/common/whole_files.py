@@ -2,7 +2,12 @@
 
 `stage_file` does the work: the content is written into a scratch folder next to the target, synced to the disk, and
 renamed over the target. A reader then sees the old file or the new one, also after a crash. `save_file` is the form for
-a user's path, with errors that name a remedy. `whole_folders.py` does the same for several files in a folder.
+a user's path, with errors that name a remedy. `whole_folders.py` does the same for several files in a folder. Commands
+and the Python API write their results and caches with these functions.
+
+A *scratch folder* is a hidden, temporary folder (`scratch_folders.py`), and the *staged* file is the new content before
+it is in place. Two kinds of target cannot be replaced by a rename. A *stream*, such as a pipe or `/dev/stdout`, gets a
+copy of the complete staged file. A file whose folder or mount forbids the rename is overwritten in place.
 """
 
 import errno
@@ -113,7 +118,7 @@ def stage_file(path: Path, mode: int | None = None, *, is_new: bool = False, is_
 def check_writable(path: Path) -> None:
     """Refuse a file that cannot be written, before the work that it is for.
 
-    A pipe is not opened, because that would end its reader.
+    A pipe is not opened, because its reader would take the closing for the end of the content.
 
     Raises:
         UsageError: the file cannot be written.
@@ -133,7 +138,8 @@ def explain_write_errors(path: Path) -> Iterator[None]:
     """Turn an error of the file system into a `UsageError` with the user's path, the reason and a remedy."""
     try:
         yield
-    except (ConnectionError, TimeoutError):  # a network's, or a pipe's reader has ended, as in `edgetrain ... | head`
+    # These are not the file system's errors: a network has failed, or a pipe's reader has ended, as with `| head`.
+    except (ConnectionError, TimeoutError):
         raise
     except OSError as error:
         if error.errno is None:  # a library's own error
@@ -169,6 +175,7 @@ def is_stream(path: Path) -> bool:
 
 def find_descriptor(path: Path) -> int | None:
     """Return the number of this process's descriptor that a path names, such as 1 for `/dev/stdout`, or None."""
+    # Links are followed one at a time, because resolving them all would give the file behind the descriptor.
     for _ in range(MAX_LINKS):
         if path.name.isdecimal() and os.path.realpath(path.parent) in ("/dev/fd", f"/proc/{os.getpid()}/fd"):
             return int(path.name)
@@ -185,12 +192,15 @@ def copy_permissions(source: Path, target: Path) -> None:
     if target.stat().st_gid != old.st_gid:
         try:
             os.chown(target, -1, old.st_gid)
-        except OSError:  # the group's rights were meant for that group, so this one gets those of all others
+        except OSError:
+            # The file keeps a group for which the old group's rights were not meant. So the group's bits are replaced
+            # by a copy of those for all other users.
             mode = mode & ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3
     with suppress(OSError):  # only root may give a file away
         os.chown(target, old.st_uid, -1)
     if sys.platform == "linux":
-        with suppress(OSError):  # it has inherited no list from its folder
+        # Remove the list that the new file may have inherited from its folder, and copy that of the source.
+        with suppress(OSError):  # the new file has no list
             os.removexattr(target, ACCESS_LIST)
         with suppress(OSError):  # the source has none
             os.setxattr(target, ACCESS_LIST, os.getxattr(source, ACCESS_LIST))
@@ -211,7 +221,7 @@ def sync_to_disk(path: Path) -> None:
 
 
 def sync_names(folder: Path) -> None:
-    """Wait until the names in a folder are on the disk."""
+    """Wait until a folder's entries are on the disk, so that a rename in it survives a power failure."""
     with suppress(PermissionError):  # a folder may be writable, but not readable
         sync_to_disk(folder)
 
@@ -224,7 +234,7 @@ def make_os_error(number: int, path: Path) -> OSError:
 def _check_target(path: Path) -> None:
     """Raise the error that opening a path for writing would.
 
-    A rename ignores a file's permissions, and a loop of links.
+    A rename would not raise it: it also replaces a read-only file, or a link that is part of a loop.
     """
     try:
         mode = path.stat().st_mode
@@ -244,11 +254,13 @@ def _stage_elsewhere(path: Path) -> Iterator[Path]:
 
 
 def _write_to_stream(staged: Path, path: Path) -> None:
+    """Copy the staged file into a pipe, a device or a descriptor of this process."""
     descriptor = find_descriptor(path)
     with ExitStack() as stack:
         if descriptor is None:
             stream = stack.enter_context(path.open("wb"))
         else:  # opening the path again would empty a file to which the shell appends
+            # What was printed earlier has to appear before the content.
             for printed in filter(None, (sys.stdout, sys.stderr)):
                 printed.flush()
             stream = stack.enter_context(os.fdopen(descriptor, "wb", closefd=False))
@@ -256,6 +268,7 @@ def _write_to_stream(staged: Path, path: Path) -> None:
 
 
 def _rename_over(staged: Path, target: Path, mode: int | None) -> None:
+    """Replace the target with the staged file, or overwrite it in place if the system refuses the rename."""
     try:
         staged.replace(target)
     except OSError as error:
@@ -276,9 +289,9 @@ def _rename_if_free(staged: Path, target: Path) -> None:
 
 
 def _overwrite(staged: Path, target: Path, mode: int | None) -> None:
-    """Write into a file that cannot be replaced, and restore its content after an error.
+    """Write into a file that cannot be replaced, and restore its old content after an error.
 
-    That is not possible after `kill -9`.
+    This is not atomic: a process that is killed meanwhile leaves a damaged file.
     """
     if mode is not None:
         target.chmod(mode)
@@ -291,7 +304,8 @@ def _overwrite(staged: Path, target: Path, mode: int | None) -> None:
 
 
 def _write_in_place(target: Path, body: bytes) -> None:
-    with target.open("r+b") as file:  # it keeps its blocks, so that the old content fits again on a full disk
+    # Unlike "wb", this mode does not free the file's blocks first, so the old content fits again on a full disk.
+    with target.open("r+b") as file:
         file.write(body)
         file.truncate()
     sync_to_disk(target)

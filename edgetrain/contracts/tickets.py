@@ -7,7 +7,20 @@ The server cannot call these clients, so they ask for work (docs/adr/0019-client
 3. It trains, and sends a `Heartbeat` now and then, so that it keeps its *seat* in the round.
 4. It sends an `UpdateOffer`, uploads the update, and repeats the offer. Its `TicketRow` then has the receipt.
 
-A *tally* is a device's counts and sums about a model's answers on its own test examples.
+Clients send and receive the messages through the routes in `server/api/rounds/`. `server/state/fleet/tickets.py` stores
+the rows. `federated/invitations.py` decides who gets a ticket.
+
+- A round has a limited number of seats, and each ticket takes one. It ends when it has its *goal*, a number of updates.
+  An update *counts* once the API has accepted it.
+- A *tally* is a device's counts and sums about a model's answers on its own test examples. To *measure* is to make one.
+  An *evaluation* is a round in which devices only measure.
+- A *feature* is the name of an ability that a client reports, such as `metrics`. A round may require some.
+- A *trainer* is a task's own training code. A strategy's *client side* is its part that runs on clients, where it may
+  keep *state* between rounds.
+- A private run may limit the number of rounds in which one client takes part. Each ticket is *charged* to that limit.
+
+A point in time that is a number is in seconds since the epoch. A field with `optional` or `exclude_if` is left out of
+the JSON while it has its default.
 """
 
 from typing import Annotated, Any, Literal, Self
@@ -26,6 +39,7 @@ from edgetrain.contracts.tunable import OwnFigures
 
 #: 256 random bits, in base64url without padding.
 TicketId = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{43}$")]
+#: A ticket is GIVEN until the client's update is accepted (COUNTED) or REFUSED.
 TicketState = Literal["GIVEN", "COUNTED", "REFUSED"]
 
 
@@ -54,7 +68,7 @@ class RunShare(Contract):
     at: str = Field(description="When the last of their rounds ended.")
 
 
-#: The private rounds that a device took part in, by the id of the run.
+#: The number of rounds in which a device took part, by the id of each private run.
 DeviceRounds = dict[str, int]
 
 
@@ -72,21 +86,22 @@ class CheckIn(Contract):
     software: str | None = optional()
     #: When its examples last changed, if it reports that.
     data_changed_at: float | None = optional()
+    #: The number of all its accepted updates, and of those that were refused since the last accepted one.
     counted: int = Field(default=0, ge=0)
     refused: int = Field(default=0, ge=0)
-    #: The last round that changed these two values, so that each round does so only once.
+    #: The last round that changed these two values, as `RUN_ID/ROUND`, so that a retried round does so only once.
     settled: str = ""
     #: When the client was suspended.
     set_aside_at: str | None = None
     #: Class name and message of the last refusal.
     reason: str | None = None
-    #: By the id of the run.
+    #: The rounds that it was charged for, by the id of each private run.
     private_rounds: dict[Identifier, RoundsTaken] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
-    #: By the id of the run, for the latest runs whose clients keep state.
+    #: Its last accepted update, by the id of each recent run whose clients keep state. The update identifies the state.
     last_updates: dict[Identifier, CountedUpdate] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
-    #: By the id of the run, for the open rounds that a device takes no part in.
+    #: Why a device has declined to take part in an open round, by the id of the run.
     declines: dict[Identifier, Decline] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
-    #: By the id of the run, for a device's latest runs that are not private, oldest first.
+    #: A device's numbers of updates in its latest runs that are not private, by the id of the run, oldest first.
     recent_runs: dict[Identifier, RunShare] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
     #: A round has waited for this device in vain, and it has not been ready for work since.
     is_absent: bool = Field(default=False, exclude_if=lambda is_absent: not is_absent)
@@ -138,14 +153,16 @@ class Fleet(Contract):
 class Poller(Contract):
     """The state table's row of a sampled client that polls the API (`edgetrain.federated.fleet.pace`)."""
 
+    #: The API estimates the size of each group from a sample, to decide how long its clients have to pause.
+    #: A group is, for example, the clients that ask for work on one task.
     group: str
     client: str
-    #: The client is sampled because its `draw` was below the group's `sampling` rate.
+    #: A hash of the client's id. The client is in the sample because this was below the group's `sampling` rate.
     draw: float = Field(ge=0, lt=1)
     sampling: float = Field(gt=0, le=1)
     #: Seconds between its requests if nothing slows it down.
     every: float = Field(gt=0)
-    #: It counts until this time.
+    #: The time until which the client is counted in its group's size.
     until: int
     #: If it sleeps between requests for work: its longest pause, for which a run waits.
     sleep_seconds: int | None = optional()
@@ -225,6 +242,7 @@ class HeartbeatReply(Contract):
     seconds: float = Field(description="Seconds until the deadline.")
 
 
+# In this docstring, w_k is the client's weights after training, and g the global model's.
 class UpdateOffer(Contract):
     """An update to send: the difference w_k - g as safetensors, in the ticket's format.
 
@@ -329,26 +347,32 @@ class OpenRound(RoundTerms):
     secret: str
     #: The token of Step Functions with which the waiting execution is continued.
     task_token: str
+    #: The number of updates that ends the round.
     goal: int = Field(ge=1)
+    #: The most tickets that may be held at a time. It may exceed the goal, because some devices drop out.
     seats: int = Field(ge=1)
-    #: The share of the available clients that may join at once. Soon all may (`is_invited`).
+    #: The fraction of the available clients that is drawn for a head start. After that, all may join (`is_invited`).
     share: float = Field(gt=0, le=1)
     opened_at: float
     deadline: float
+    #: These five are the files of a `Ticket`, which has URLs in place of their keys.
     program: StoredFile
     spec: StoredFile
     weights: StoredFile
     files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
     strategy: StoredFile | None = optional()
+    #: The features that a client needs in order to run the training program.
     program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
-    #: Set if the model's classes follow thresholds. Only a round that does nothing but measure requires that feature.
+    #: Set if the model decides its classes by thresholds. Only an evaluation requires the feature for that.
     has_thresholds: bool = Field(default=False, exclude_if=lambda has: not has)
     #: Of a private run: the most rounds that one client may take part in.
     device_rounds: int | None = optional()
+    #: Set if devices are asked to measure the model, in addition to training or in place of it.
     measuring: Measuring | None = optional()
     #: If set, only these devices get a ticket.
     only_devices: tuple[Identifier, ...] | None = optional()
-    #: Set if devices are absent: with so many updates the round ends, unless a client is still working.
+    #: A lower goal, if devices are absent (`CheckIn.is_absent`). This number of updates ends the round, unless a client
+    #: is still working.
     enough: int | None = optional(ge=0)
 
     @property
@@ -358,12 +382,12 @@ class OpenRound(RoundTerms):
 
     @property
     def place(self) -> float:
-        """Return its place in the order of the run's openings."""
+        """Return the number that orders this row among the run's rounds and evaluations (`place_of`)."""
         return place_of(self.round, is_evaluation=self.is_evaluation)
 
 
 def place_of(round_number: int, *, is_evaluation: bool) -> float:
-    """Return a number that orders a run's openings for devices: the round's number, or a half more for its evaluation.
+    """Return a number that orders a run's `OpenRound` rows: the round's number, plus a half for its evaluation.
 
     The evaluation of a round's model comes after that round, and before the next one, with which the run may be
     resumed.

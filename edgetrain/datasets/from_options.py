@@ -1,5 +1,17 @@
 """Open the source of data that the data options name: generated data, a public data set, or the user's files.
 
+The *data options* (`OptionFields`) are those by which a command or a Python call chooses data, such as `--csv` and
+`--test-share` (docs/data.md). `DataOptions.data` in `options.py` calls `choose_source`. Code that generates a task from
+data, and so has no task yet, calls `open_named_data` or `open_sample`.
+
+- A *source* (`ClientSource`) yields each client's examples in the task's format.
+- A `Folder` is a user's folder, file or DataFrames, opened but not yet encoded for a task.
+- A *format* is a layout of files, such as `csv` or `coco`. A *kind* of input, such as tables or logs, reads formats.
+- A *hold-out* is the rule that chooses each client's test examples.
+- An *owner* is the one client that has all examples of a folder, as at a site or on a device.
+- A *log* is a table of readings in time, and its *clock* is the column of times. Its examples are *windows* of
+  consecutive readings. A *forecast* (`--ahead`) predicts a later reading.
+
 The readers are imported on use, so that one kind of data does not load the libraries of all others.
 """
 
@@ -55,6 +67,7 @@ def choose_source(
     """
     hold_out = choose_hold_out(options, seed)
     classes = parse_classes(options)
+    # Some tasks take their classes from the data. For any other, `--classes` may only repeat the task's own.
     if classes and not task.takes_labels():
         if {*classes} != {*task.labels}:
             raise refuse_option_of_new_task(
@@ -68,6 +81,7 @@ def choose_source(
         return _open_public_arrays(files, options, task, seed, reporter)
     if options.generate_writers is not None:
         return _generate_clients(task, options.generate_writers, seed, _hold_out_by_position(hold_out))
+    # Public data sets of arrays were handled above, so only a detector's data are left for these two options.
     if options.generate is not None or options.dataset is not None:
         return _open_boxes(options, task, seed, hold_out, reporter)
     folder = open_named_data(options, seed, task=task, frames=frames)
@@ -79,6 +93,7 @@ def open_source(folder: "Folder", options: OptionFields, task: Task) -> ClientSo
 
     Raises `UsageError` if they do not fit the task.
     """
+    # Refuse options that do not apply to this kind of input.
     check_kind_options(options, folder.choose_kind(task), folder.format(task), task)
     return folder.source(task)
 
@@ -107,6 +122,7 @@ def open_named_data(
     # DataFrames have no path. This one is only what messages call them.
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
     has_clients = options.clients is not None or options.client_column is not None or owner is not None
+    # A folder's files can name the clients, but a single table needs an option that divides it.
     is_one_table = name == "csv" and path.is_file()
     if is_one_table and not has_clients and not wants_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
@@ -119,7 +135,10 @@ def open_named_data(
 
 
 def open_sample(sample: Any, format_name: str, options: OptionFields) -> "Folder":
-    """Open a file, a folder or a DataFrame in a known format, as one owner's data of which nothing is held out."""
+    """Open the sample from which a new task is generated: a file, a folder or a DataFrame in a known format.
+
+    All of it belongs to one owner, and nothing is held out.
+    """
     from edgetrain.datasets.opening import Folder
     from edgetrain.datasets.samples import OWNER
     from edgetrain.datasets.tables.frames import is_frame
@@ -133,6 +152,7 @@ def open_sample(sample: Any, format_name: str, options: OptionFields) -> "Folder
 def _make_folder_options(
     options: OptionFields, format_name: str, hold_out: HoldOut, owner: str | None
 ) -> "FolderOptions":
+    """Convert the data options into those of a `Folder`, which sites and devices also use without a command line."""
     from edgetrain.datasets.opening import FolderOptions
 
     return FolderOptions(
@@ -143,12 +163,13 @@ def _make_folder_options(
         has_share=options.test_share is not None,
         tables=_make_table_options(options),
         classes=parse_classes(options),
+        # The options that only some kinds of input have, such as `window`. They are passed as text, if they are set.
         input_options={one: _format_input(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
     )
 
 
 def wants_forecast(ahead: object, task: Task | None) -> bool:
-    """Return whether the option or the task asks for a forecast. Its one table is one series, and so one client."""
+    """Return whether `--ahead` or the task asks for a forecast. A single table then needs no division into clients."""
     return ahead is not None or (task is not None and is_forecast(task))
 
 
@@ -171,15 +192,18 @@ def _expose_times(frame: Any, options: OptionFields, task: Task | None) -> Any:
         levels = map(frame.index.get_level_values, range(frame.index.nlevels))
         needs_index = any(level.dtype.kind == "M" for level in levels)  # datetime64
         if needs_index and (clock := find_log_clock(convert_to_table("data", frame))) is not None:
-            # Columns such as year and month are mostly derived from the index, which is finer.
+            # The columns have a clock, too. The index is still preferred if that clock has short dates, such as
+            # `1949-01`, or consists of several columns, such as year and month. Those are mostly derived from the
+            # index, which is finer.
             needs_index = clock.has_short_dates or len(clock.places) > 1
     else:
         needs_index = False
+    # The last argument would name the column of a pandas Series, and has no effect on a DataFrame.
     return convert_to_log(frame, options.time_column or default_name, "") if needs_index else frame
 
 
 def _format_input(value: object) -> str:
-    """Return the value of an option for a kind of input as the command line has it."""
+    """Return the value of an option for a kind of input as the command line spells it, such as `a,b` for a list."""
     if isinstance(value, timedelta):
         return f"{value.total_seconds():f}s"
     return ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
@@ -189,7 +213,8 @@ def _find_path(options: OptionFields) -> tuple[str, Path]:
     """Return the format and the existing path that the options name."""
     if (found := find_format(options)) is None:
         raise UsageError(f"the options name no files: expected one of {', '.join(map(flag, list_formats()))}")
-    # `name` is the option that the user typed. A format without an `expected` text can only be a folder.
+    # `name` is the option that the user typed: the format's own, or `files`, which is `--data`. `expected` describes a
+    # valid path for error messages. A format without that text can only be a folder.
     name = found.name if options.files is None else "files"
     if found.expected is None:
         return found.name, require_folder(flag(name), getattr(options, name))
@@ -197,7 +222,7 @@ def _find_path(options: OptionFields) -> tuple[str, Path]:
 
 
 def find_public_files(options: OptionFields) -> "PublicFiles | None":
-    """Return the data set of `--dataset`, unless there is none or it is one for detectors.
+    """Return the data set of `--dataset` if it consists of arrays. Return None for a detector's, or without the option.
 
     Raises:
         UsageError: there is no such data set.
@@ -212,9 +237,11 @@ def find_public_files(options: OptionFields) -> "PublicFiles | None":
 def _open_public_arrays(
     dataset: "PublicFiles", options: OptionFields, task: Task, seed: int, reporter: Reporter
 ) -> ClientSource:
+    """Return the source of a public data set of arrays. The options and the task are checked before any download."""
     from edgetrain.datasets.public.loading import Division, fetch_and_read
     from edgetrain.datasets.public.source import DividedSource, PublicSource, check_task
 
+    # Each of these data sets comes with its test set, so no share can be chosen.
     if options.test_share is not None:
         raise own_test_set()
     check_task(task, dataset)
@@ -225,7 +252,10 @@ def _open_public_arrays(
 
 
 def _add_public_test(task: Task, source: ClientSource, options: OptionFields) -> ClientSource:
-    """Return the source with the test set of `--public-test`, or unchanged if that is not given."""
+    """Return the source with the test set of `--public-test`, or unchanged if that is not given.
+
+    The option names a file that belongs to no client: a table if the clients have tables, or else arrays `x` and `y`.
+    """
     from edgetrain.datasets.arrays.in_memory import WithTestSet
     from edgetrain.datasets.tables.rows import TableSource
     from edgetrain.inputs.arrays.examples import read_arrays
@@ -246,7 +276,7 @@ def _add_public_test(task: Task, source: ClientSource, options: OptionFields) ->
 
 
 def with_test_clients(source: ClientSource, test_clients: object, seed: int) -> ClientSource:
-    """Return the source, which holds out the clients of `--test-clients` if that is given."""
+    """Make the source use the clients of `--test-clients` only for testing, if that is given, and return it."""
     if test_clients is not None:
         source.hold_out_clients(ClientChoice.parse(test_clients, seed))
     return source
@@ -263,10 +293,12 @@ def choose_hold_out(options: OptionFields, seed: int, task: Task | None = None) 
     if options.test_share is not None:
         chosen = ImportHoldOut(options.test_share, seed)
     elif options.public_test is not None or options.test_clients is not None:
-        chosen = ImportHoldOut(0, seed)  # the test set comes from there
+        chosen = ImportHoldOut(0, seed)  # the test set is that file, or those clients
     else:
         chosen = ImportHoldOut(TEST_SHARE, seed, together=TESTED)
-    # Public values announce private runs, in which one client's test set must not depend on another's examples.
+    # *Public values* are classes, bounds and categories that the user states, so that they need not come from the
+    # clients' data. Users state them for private runs, in which the choice of one client's test set must not depend on
+    # another's examples. `is_apart` ensures that.
     is_apart = has_public_values(task) or any(name in options.given() for name in ("classes", "bounds", "categories"))
     return replace(chosen, last=bool(options.test_last), is_apart=is_apart)
 
@@ -277,7 +309,10 @@ def has_public_values(task: Task | None) -> bool:
 
 
 def _hold_out_by_position(hold_out: HoldOut) -> HoldOut:
-    """Return the choice for generated data, which have no copies and a fixed order."""
+    """Return a rule with the same settings that chooses test examples by their position, and not by their content.
+
+    That suffices for generated data, which have no duplicates and a fixed order.
+    """
     return HoldOut(hold_out.share, hold_out.seed, last=hold_out.last)
 
 
@@ -292,6 +327,7 @@ def open_named_tables(options: OptionFields, frames: Mapping[str, Any] | None = 
 
 
 def _make_table_options(options: OptionFields) -> "TableOptions":
+    """Collect the options that say how tables are read, and which role each column has."""
     from edgetrain.datasets.tables.files import TableOptions
 
     return TableOptions(
@@ -307,7 +343,7 @@ def _make_table_options(options: OptionFields) -> "TableOptions":
 
 
 def parse_learned(given: str | None) -> Literal["classes", "numbers"] | None:
-    """Return the value of `--learn`, or raise `UsageError`."""
+    """Return the value of `--learn`, which says whether labels are classes or numbers, or raise `UsageError`."""
     if given is None:
         return None
     if given not in ("classes", "numbers"):
@@ -324,7 +360,7 @@ def require_folder(option: str, given: Path | str) -> Path:
 
 
 def _generate_clients(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSource:
-    """Return generated clients: roles in plays for a task on characters, and otherwise writers by hand."""
+    """Return `count` generated clients: roles in plays for a task on text, and otherwise writers of handwriting."""
     if task.characters:
         from edgetrain.datasets.synthetic.roles import GeneratedRoles
 
@@ -342,7 +378,13 @@ def _open_boxes(options: OptionFields, task: Task, seed: int, hold_out: HoldOut,
     if options.generate is not None:
         return ImageSource(task, GeneratedScenes(options.generate, seed), _hold_out_by_position(hold_out))
     return open_box_source(
-        task, partial(_open_public_boxes, options, reporter), hold_out, (), has_share=options.test_share is not None
+        # The empty tuple means that the user has named no classes. The data set is opened only if the task is a
+        # detector, so that nothing is downloaded in vain.
+        task,
+        partial(_open_public_boxes, options, reporter),
+        hold_out,
+        (),
+        has_share=options.test_share is not None,
     )
 
 
@@ -350,6 +392,7 @@ def _find_coco_images(path: Path, options: OptionFields) -> Path | None:
     """Return the folder of `--images`, or None if the images are found in the folder of `--coco`, which is `path`."""
     from edgetrain.datasets.boxes.formats import COCO, other_format
 
+    # A file is COCO's annotations. If it looks like another format, `other_format` returns a message that says so.
     if path.is_file():
         is_meant_as_coco = options.images is not None and path.suffix.lower() == ".json"
         if not is_meant_as_coco and (other := other_format(path, COCO)):
@@ -360,7 +403,11 @@ def _find_coco_images(path: Path, options: OptionFields) -> Path | None:
 
 
 def _open_public_boxes(options: OptionFields, reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
-    """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
+    """Open a public data set with boxes, and download it unless the user has a copy in `EDGETRAIN_DATASETS`.
+
+    The *pinned* files are those that the catalogue's checksums fix. A copy that differs from them may be in any of the
+    formats `BOXES`, and is not recorded under the data set's name. Without `classes`, the data set's own are used.
+    """
     from edgetrain.datasets.opening import BOXES, FolderOptions, open_folder
     from edgetrain.datasets.public.catalogue import format_credit, public_dataset, users_copy
     from edgetrain.datasets.public.download import fetch_folder

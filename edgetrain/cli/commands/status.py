@@ -1,7 +1,12 @@
 """`edgetrain status`: show the cloud that commands use, and its stacks.
 
 That is AWS with `--cloud aws`, or else the endpoint in AWS_ENDPOINT_URL, or else the embedded cloud of the data
-directory.
+directory. The *data directory* (`--data-dir`) is the folder in which an embedded cloud stores its state. An embedded
+cloud may have *additional accounts*, each with its own endpoint and data directory (localcloud/docs/accounts.md).
+
+`stack` is the value of `--stack`: the name of a user's stack with the construct `edgetrain.cdk.FederatedTraining`, or
+None for the application's stacks. `look` collects the facts in a `StatusDocument`, which is also the output of
+`--json`. The commands `setup` and `up` reuse `show_not_deployed` and `additional_accounts`.
 """
 
 from collections.abc import Mapping
@@ -21,6 +26,7 @@ def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_jso
     from edgetrain.sdk.cloud.outputs import list_later_commands
 
     document = look(cloud, data_dir, stack)
+    # Central training and the alarms have stacks that can be deployed later. This lists those that are missing.
     document = document.model_copy(update={"not_deployed": list_later_commands(document.stacks)})
     if as_json:
         console.emit(document)
@@ -44,12 +50,13 @@ def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_jso
 
 
 def show_not_deployed(commands: Mapping[str, str], *, is_aws: bool) -> None:
-    """Name each part that is not deployed, with the command that adds it."""
+    """Print how to add each missing feature. `commands` maps a feature's description to the command that deploys it."""
     for what, command in commands.items():
         console.note(f"To add {what}, run `{command}{'' if is_aws else ' --cloud local'}`.")
 
 
 def _show_accounts(document: "StatusDocument") -> None:
+    """Print a table of the embedded cloud's additional accounts, if it has any."""
     if document.accounts:
         rows = [
             (account.account, account.region or "", account.endpoint or "not running") for account in document.accounts
@@ -58,7 +65,7 @@ def _show_accounts(document: "StatusDocument") -> None:
 
 
 def additional_accounts(folder: Path) -> "tuple[AccountDocument, ...]":
-    """Describe the additional accounts of the embedded cloud."""
+    """Describe the additional accounts, running or stopped, of the embedded cloud whose data directory is `folder`."""
     from edgetrain.deployment import process
     from edgetrain.sdk.documents import AccountDocument
 
@@ -85,6 +92,7 @@ def look(cloud: CloudName, data_dir: Path | None, stack: str | None) -> "StatusD
         return StatusDocument(running=True, cloud="aws", stacks=stacks, web=web)
     folder = locate_data_dir(data_dir)
     endpoint = endpoint_of_environment()
+    # The embedded cloud's process, or None if none runs on this data directory.
     running = process.status(folder)
     if running is None and endpoint is None:
         return StatusDocument(

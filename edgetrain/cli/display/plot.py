@@ -1,4 +1,8 @@
-"""Plot of a run: accuracy and loss of the global model after each round."""
+"""Plot a run: the accuracy and the loss of the global model after each round.
+
+The demo of a federation (`cli/demos/federation.py`) calls `draw_rounds`. `comparison_image.py` and the benchmarks share
+the colours, the settings and `save`, so that all plots look alike.
+"""
 
 import io
 from collections.abc import Sequence
@@ -12,11 +16,13 @@ if TYPE_CHECKING:
 
     from edgetrain.sdk.runs.documents import RoundDocument
 
-#: Colours of the Okabe-Ito palette, which suits all kinds of colour vision.
+#: Blue for federated and vermilion for central training, from the Okabe-Ito palette, which suits all kinds of colour
+#: vision.
 FEDERATED = "#0072B2"
 CENTRAL = "#D55E00"
+#: Grey, for the line of the target accuracy.
 AIM = "#767676"
-#: Without random ids and dates, so that the same run gives the same files.
+#: Matplotlib's settings. The fixed salt replaces the random ids in an SVG, so that the same run gives the same files.
 SETTINGS = {
     "svg.hashsalt": "edgetrain",
     "svg.fonttype": "path",
@@ -25,6 +31,7 @@ SETTINGS = {
     "axes.spines.top": False,
     "axes.spines.right": False,
 }
+#: For each format, the metadata that Matplotlib must leave out, because they change with the date or its version.
 METADATA: dict[str, dict[str, Any]] = {"svg": {"Date": None, "Creator": None}, "png": {"Software": None}}
 
 
@@ -72,6 +79,7 @@ def save(figure: "Figure", path: Path) -> tuple[Path, Path]:
 
 
 def _draw_accuracy(axes: Any, rounds: "Sequence[RoundDocument]", aim: float, central: dict[str, float]) -> None:
+    """Draw the accuracy in percent by round, with horizontal lines for central training and for the target `aim`."""
     known = [(round_.round, 100 * round_.accuracy) for round_ in rounds if round_.accuracy is not None]
     last, value = known[-1]
     label = f"federated ({value:.1f} % after round {last})"
@@ -85,6 +93,7 @@ def _draw_accuracy(axes: Any, rounds: "Sequence[RoundDocument]", aim: float, cen
 
 
 def _draw_loss(axes: Any, rounds: "Sequence[RoundDocument]", central: dict[str, float]) -> None:
+    """Draw the loss on the test set and the clients' training loss by round, and a line for central training."""
     known = [(round_.round, round_.loss) for round_ in rounds if round_.loss is not None]
     axes.plot(*zip(*known, strict=True), color=FEDERATED, marker="o", label="federated, test set", zorder=3)
     trained = [(round_.round, round_.train_loss) for round_ in rounds if round_.train_loss is not None]
@@ -99,6 +108,7 @@ def _draw_loss(axes: Any, rounds: "Sequence[RoundDocument]", central: dict[str, 
 
 
 def _finish_axes(axes: Any, corner: str) -> None:
+    """Add the axis of the rounds, the grid and the legend. `corner` is the legend's place, in Matplotlib's words."""
     from matplotlib.ticker import MaxNLocator
 
     axes.set_xlabel("round")

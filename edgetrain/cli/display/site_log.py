@@ -1,7 +1,17 @@
 """Print what a site's owner sees: the check of the data (`edgetrain site check`), and the log (`edgetrain site log`).
 
 A site keeps its data, and its owner has to be able to tell what *leaves* it for the operator. The check shows that
-before any work. The audit log has a record for each event, with what was sent.
+before any work. The audit log has a record for each event, with what was sent. `cli/commands/site.py` calls the `show_`
+functions with documents from the Python API.
+
+The *policy* is the owner's rules for what the site may do and send. *Work* is one job for the operator: to train in a
+round, to evaluate a model, or to answer a question about the site's tables. In an `AuditRecord`, `about` describes that
+work, and `about.training` has the round's terms if the work needs a model. `output` is the site's answer. *Notes* are
+messages that only the owner can read.
+
+A *trainer* is a task's own training code, and its *figures* are numbers that it reports about a training. A *learner*,
+such as boosted trees, sends sums over the examples in place of changed weights. DP-SGD is training with noise that
+protects each example.
 """
 
 from collections import defaultdict
@@ -18,24 +28,29 @@ if TYPE_CHECKING:
 
 #: Digits of an update's SHA-256 that are shown.
 DIGITS = 12
-#: The kinds of column that need other words than "with KIND".
+#: Columns are listed by kind, as "columns with KIND". These kinds need another phrase.
 KINDS = {"other": "whose values are not described", "empty": "with too few values"}
-#: Work can count against the policy's limits although its result was never sent: how the log says so.
+#: Work can count against the policy's limits although its result was never sent. This maps `AuditRecord.charged` to the
+#: log's text: the work has counted only for the daily limit, or also for the privacy budgets.
 CHARGED = {"work": "counted for rounds_per_day", "budget": "charged as if its result had left"}
 
 
 def show_check(checked: "SiteCheckDocument") -> None:
     """Print how many examples each task has, and what the policy lets leave the site."""
     for task in checked.tasks:
+        # `examples` is None if the files were not read as examples. `program` is the hash of the task's training
+        # program, if the check was made for one.
         if task.examples is None:
             contents = "tables" if task.program is None else "files"
         else:
             contents = f"{task.examples:,} examples for training and {task.test_examples:,} for testing"
+        # People are counted only if the policy names a `person_column`.
         if task.people is not None:
             contents += f", of {task.people:,} and {task.test_people:,} people"
         console.result(f"Task {task.task}: {task.data} has {contents}. This can leave site {checked.site}:")
         for sentence in task.leaves:
             console.result(f"  - {sentence}")
+        # `exposure` describes what the operator can learn from that, given the noise and the masks.
         for sentence in task.exposure:
             console.result(f"{sentence}.")
         if task.columns is not None:
@@ -51,7 +66,11 @@ def show_check(checked: "SiteCheckDocument") -> None:
 
 
 def _describe_columns(description: "SiteColumns") -> list[str]:
-    """Return a line for each column with words, a unit or a notation, and one for the other columns of each kind."""
+    """Return lines that show what the site would disclose about its tables' columns.
+
+    A column has its own line if more than its name and kind would leave: its *words*, which are the categories that
+    enough rows share, or its unit, time zone or number format. The other columns share one line for each kind.
+    """
     lines = []
     plain = defaultdict[str, list[str]](list)
     for column in description.columns:
@@ -74,11 +93,12 @@ def _describe_columns(description: "SiteColumns") -> list[str]:
 
 
 def show_log(document: "SiteLogDocument") -> None:
-    """Print the entries, and the site's state."""
+    """Print the entries, the privacy that the site has spent, and whether it is paused."""
     for entry in document.entries:
         show_entry(entry)
     if not document.entries:
         console.note("The log is empty.")
+    # There are two separate guarantees: `example_epsilon` protects each example, and `epsilon` the site as a whole.
     if document.example_epsilon is not None:
         summary = (
             f"Updates by DP-SGD have spent epsilon {document.example_epsilon:.3g} for each example, "
@@ -100,6 +120,7 @@ def show_log(document: "SiteLogDocument") -> None:
 def show_entry(entry: "LogEntry") -> None:
     """Print a record in one line, and its notes below."""
     record = entry.record
+    # The first 19 characters of the ISO time are the date and the time to the second, in UTC.
     event = f"{record.at[:19].replace('T', ' ')}  {record.event}"
     if (about := record.about) is not None:
         work = f"round {about.round}" if about.work == "train" else about.work
@@ -122,7 +143,11 @@ def show_entry(entry: "LogEntry") -> None:
 
 
 def compared(comparison: "SiteComparison") -> str:
-    """Return a sentence that compares the model trained together with the one that the site has trained alone."""
+    """Return a sentence that compares the run's model with one that the site has trained on only its own data.
+
+    The sentence calls them "together" and "alone". A personalised run adds the site's personal model.
+    """
+    # Show the metrics that both models have. The loss is shown only if there is no other.
     names = [name for name in comparison.together if name in comparison.alone and name != "loss"] or ["loss"]
     pairs = []
     for name in names:
@@ -132,6 +157,7 @@ def compared(comparison: "SiteComparison") -> str:
         if comparison.personal is not None:
             pair += f", {numbers.metric(name, comparison.personal.get(name))} personalised"
         pairs.append(pair)
+    # The site trains its own model for fewer rounds than the run had if its time does not suffice.
     short = ""
     if comparison.rounds_alone != comparison.rounds:
         short = f" (alone, only {comparison.rounds_alone} of {comparison.rounds} rounds)"
@@ -139,7 +165,7 @@ def compared(comparison: "SiteComparison") -> str:
 
 
 def _describe_trainer_values(record: "AuditRecord") -> list[str]:
-    """Return the values of a trainer's own settings in this work, and its own figures that were sent."""
+    """Return up to two phrases: the values of a trainer's custom settings in this work, and the figures it sent."""
     terms = None if record.about is None else record.about.training
     update = None if record.output is None else record.output.update
     groups = {
@@ -154,7 +180,10 @@ def _describe_trainer_values(record: "AuditRecord") -> list[str]:
 
 
 def _describe_declared_noise(record: "AuditRecord") -> str:
-    """Describe the DP-SGD that a trainer's code declares, by which its update is charged; otherwise return ""."""
+    """Describe the DP-SGD that a trainer's code declares, or return "" if the record has no update of that kind.
+
+    The update is charged to the privacy budget according to this declaration, so the owner has to see it.
+    """
     if record.about is None or record.output is None or record.output.update is None:
         return ""
     terms = record.about.training
@@ -169,6 +198,8 @@ def _describe_declared_noise(record: "AuditRecord") -> str:
 def _describe_sent(record: "AuditRecord") -> str:
     """List what has left the site with this record: the answer to some work, or counts of a model's predictions."""
     output = record.output
+    # Without an answer, the record may have counts for monitoring, by task. `part.counts` is None if a part only
+    # marks the end of a day.
     if output is None:
         return "; ".join(
             f"counts of {part.counts.answers if part.counts else 0:,} answers of {task}, version {part.version}"
@@ -183,6 +214,7 @@ def _describe_sent(record: "AuditRecord") -> str:
             f"{terms.learner.sums:,} {'masked' if terms.masks else 'unmasked'} sums for {terms.learner.name} in update"
         )
     parts = []
+    # A site that refuses work sends only a code for the reason.
     if result.refusal is not None:
         parts.append(f"code {result.refusal}")
     if update is not None:
@@ -194,6 +226,7 @@ def _describe_sent(record: "AuditRecord") -> str:
         parts.append("masked tally" if result.tally.seed or result.tally.context else "tally")
         if result.tally.omissions is not None:
             parts.append("counts of left-out examples")
+    # Unlike a tally, which is meant to be added to those of other sites, these are the metrics at this one site.
     if result.own is not None:
         parts.append("own metrics")
     if result.columns is not None:

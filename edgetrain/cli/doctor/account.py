@@ -1,7 +1,14 @@
 """The doctor's checks of an AWS account: region, credentials, bootstrap, quotas, and what is deployed there.
 
-They only read. `of_the_account` runs them all, and compares the quotas with what is `Wanted`. A check that may not read
-something gives a warning, so that the others still run.
+The checks only read. `edgetrain doctor` and `edgetrain deploy` call `of_the_account`, which runs them all, and compares
+the quotas with what is `Wanted`. A check that is denied access gives a warning, so that the others still run.
+
+Each `Finding` is one line of the report. `ok`, `warn` and `fail` create one from a topic, what was found, and, for a
+problem, what to do. A `Connection` creates the boto3 clients for the account. The *bootstrap* is the bucket and the
+roles that the CDK needs in an account before it can deploy.
+
+A deployment serves models on SageMaker endpoints: one *shared* endpoint, and an *own* one for each task in the setting
+`serve`. An endpoint is either serverless or on an instance, and the two forms have different quotas.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -38,6 +45,7 @@ SERVICES: Final = {
     "cloudformation": "cloudformation",
     "ecr": "api.ecr",
 }
+#: The only supported partition: AWS's commercial regions, without China and GovCloud.
 PARTITION: Final = "aws"
 #: Code of Lambda's quota of concurrent executions.
 LAMBDA_QUOTA: Final = "L-B99A9384"
@@ -50,6 +58,7 @@ SERVERLESS_REGIONS: Final = frozenset(
         *("ap-northeast-1", "ap-northeast-2", "ap-northeast-3", "ap-southeast-1", "ap-southeast-2"),
     }
 )
+#: The statuses of a stack that need no warning.
 HEALTHY: Final = ("CREATE_COMPLETE", "UPDATE_COMPLETE", "IMPORT_COMPLETE")
 
 Check = Callable[["Connection"], Iterator[Finding]]
@@ -59,24 +68,26 @@ Check = Callable[["Connection"], Iterator[Finding]]
 class Wanted:
     """Capacity that a deployment and its runs need."""
 
-    #: None: that of a run without this setting.
+    #: The Lambda functions that a run uses at a time. None means the default of a run in this account.
     max_concurrency: int | None = None
-    #: None: the defaults of a deployment.
+    #: The concurrency of each serverless endpoint. None means the defaults of a deployment.
     serverless_concurrency: int | None = None
-    #: Besides the shared one.
+    #: The number of tasks with their own endpoint. The shared endpoint is not counted.
     endpoints: int = 2
-    #: Their tasks, if the names are known.
+    #: The names of those tasks, or None if only their number is known.
     tasks: tuple[str, ...] | None = None
-    #: The type of each endpoint that is on an instance.
+    #: The instance type of each endpoint that is not serverless.
     endpoint_instances: tuple[str, ...] = ()
+    #: Writes the advice to deploy in several steps, for an update that exceeds the quotas only while it is in progress.
     describe_steps: serverless.DescribeSteps = serverless.describe_steps_in_general
-    #: The kinds of endpoints that are deployed, and not on instances.
+    #: Whether the tasks' own endpoints, and the shared one, are serverless. False if they are on instances or absent.
     are_own_serverless: bool = True
     is_shared_serverless: bool = True
-    #: None without central training.
+    #: The instance type of central trainings, or None if the deployment has no central training.
     training_instance: str | None = "ml.m5.xlarge"
+    #: Whether the deployment uses CloudFront.
     cloudfront: bool = True
-    #: The bootstrap's, if the command line names one.
+    #: The qualifier that identifies the CDK's bootstrap in the account, if the command line names one.
     qualifier: str | None = None
 
 
@@ -119,6 +130,7 @@ def run_check(topic: str, connection: "Connection", check: Check) -> Iterator[Fi
 
 
 def _session(connection: "Connection") -> Any:
+    """Return a boto3 session with the connection's keys and region. AWS's usual settings supply what is missing."""
     from boto3.session import Session
 
     keys = (connection.access_key, connection.secret_key)
@@ -126,9 +138,11 @@ def _session(connection: "Connection") -> Any:
 
 
 def _region(connection: "Connection") -> Finding:
+    """Check that a region is set, that it is a commercial one, and that it has the application's services."""
     session = _session(connection)
     region = session.region_name
     if not region:
+        # A role that needs an MFA code counts as credentials without being loaded, which would ask for the code.
         has_credentials = needs_mfa_code() or load_credentials(session)
         found = "no region is set" if has_credentials else "neither a region nor credentials are set"
         return fail("region", found, "export AWS_REGION=eu-central-1 (or another one)")
@@ -158,6 +172,7 @@ def missing_services(region: str) -> list[str]:
 
 
 def _explain_access(error: Exception) -> Finding:
+    """Return the failure for an error that prevented the first request, with a specific remedy if one is known."""
     if problem := explain_credentials(error):
         return fail("credentials", problem.cause, problem.remedy)
     return fail("credentials", str(error).rstrip("."), "check the connection to AWS, and try again")
@@ -167,9 +182,11 @@ def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[F
     """Compare Lambda's quota of concurrent executions with what a run needs."""
     what = "lambda concurrency"
     limit = connection.client("lambda").get_account_settings()["AccountLimit"]
+    # The application's functions share the executions that no function in the account has reserved.
     free = int(limit["UnreservedConcurrentExecutions"])
     whole = int(limit["ConcurrentExecutions"])
-    # A run adapts to less than a new account's quota, too, but that deserves the warning.
+    # By default a run lowers its concurrency to fit any quota, so it would never get the warning below. Assuming at
+    # least a new account's quota (`DEFAULT_MAX_CONCURRENCY`) keeps the warning for an account with far less.
     max_concurrency = max_concurrency or choose_concurrency(max(free, limits.DEFAULT_MAX_CONCURRENCY))
     found = f"{free} of {whole} unreserved; a run with max_concurrency {max_concurrency} needs {max_concurrency}"
     # The spare executions are for the API, and for the functions that run each minute.
@@ -195,7 +212,7 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     needed = [serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA)]
     needed += [quotas.get(endpoint_instances.name_quota(instance_type)) for instance_type in wanted.endpoint_instances]
     if None in needed or (instance is not None and _training_quota(quotas, instance) is None):
-        # The first list leaves out quotas without a value for this account.
+        # The first list leaves out quotas without a value for this account, so AWS's defaults fill the gaps.
         quotas = _sagemaker_quotas(connection, "list_aws_default_service_quotas") | quotas
     if instance is not None:
         yield _training(quotas, instance)
@@ -209,6 +226,7 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
             f"{region} may not offer them",
             f"{serverless.WITHOUT_SERVERLESS}, or choose another region",
         )
+    # Serverless endpoints that exist already use part of the quotas, and an update briefly needs both old and new ones.
     existing = serverless.read_existing(connection)
     choice = EndpointChoice(
         tasks=existing.guess_tasks(wanted.endpoints) if wanted.tasks is None else wanted.tasks,
@@ -220,9 +238,10 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
 
 
 def _sagemaker_quotas(connection: "Connection", listing: str) -> dict[str, int]:
-    """Return name in lower case -> value.
+    """Return SageMaker's quotas by their names in lower case.
 
-    There are very many, and few requests a second are allowed, so pages are as large as possible.
+    `listing` is the operation of Service Quotas that lists either the account's values or AWS's defaults.
+    There are very many quotas, and few requests a second are allowed, so pages are as large as possible.
     """
     listed = connection.client("service-quotas").get_paginator(listing)
     pages = listed.paginate(ServiceCode="sagemaker", PaginationConfig={"PageSize": QUOTAS_PER_PAGE})
@@ -234,6 +253,7 @@ def _training_quota(quotas: Mapping[str, int], instance: str) -> int | None:
 
 
 def _training(quotas: Mapping[str, int], instance: str) -> Finding:
+    """Check that the account may run at least one training job on this instance type."""
     what = "training instances"
     value = _training_quota(quotas, instance)
     if value is None:
@@ -248,9 +268,9 @@ def _training(quotas: Mapping[str, int], instance: str) -> Finding:
 
 
 def _check_cloudfront(connection: "Connection") -> Iterator[Finding]:
-    """Fail if the organisation forbids CloudFront.
+    """Fail if a service control policy of the account's organisation forbids CloudFront, and otherwise yield nothing.
 
-    No request that only reads shows whether AWS has verified the account for it.
+    AWS may also refuse CloudFront to an account that it has not verified, but no read-only request reveals that.
     """
     try:
         connection.client("cloudfront").list_distributions(MaxItems="1")

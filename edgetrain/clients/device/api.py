@@ -1,8 +1,17 @@
 """Call the API's routes below `/device`, for a device or for a site's courier.
 
-Requests carry a short-lived token that the device signs with its private key. A device may be newer than the
-deployment, which refuses unknown fields in a body but ignores unknown headers. So new information travels in headers,
-or the request is repeated without the newer fields.
+A device first calls `enrol`, which registers its public key. `DeviceApi` then has a method for each request: those for
+running models (`device.py`), for training (`training.py`), and for a site (`clients/site/courier.py`). Requests carry a
+short-lived token that the device signs with its private key.
+
+A device may be newer than the deployment, which refuses unknown fields in a body (with the code `body_invalid`) but
+ignores unknown headers. So new information travels in headers, or the request is repeated without the newer fields.
+
+- An *offer* announces an update by its size and SHA-256. The API replies with URLs for the upload, and the offer is
+  repeated until the API replies that the update *counts*, which means that it is accepted for the round.
+- A *feature* is the name of an ability of this release. The API gives a client only work that it has the features for.
+- The *counts* in a report are histograms of a model's inputs and answers, for monitoring. A device sends them in parts.
+- The *owner* is the person who runs the device or the site.
 """
 
 import base64
@@ -78,24 +87,25 @@ JSON: Final = {"Content-Type": "application/json"}
 REFUSED: Final = frozenset({401, 403})
 #: A token is replaced this long before it expires.
 SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
-#: If a device's clock differs by more than this, the API's clock is used: many devices have no battery for theirs.
+#: If a refused token's time is off by at least this, the API's clock is used from then on. Many devices have no battery
+#: for their own clock.
 TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
 #: The fields of a report that earlier deployments refuse, the newest first.
 LATER_REPORT_FIELDS: Final = ({"counts", "answered"}, {"problems", "refused"})
 # An `exclude` pattern of pydantic: the field `steps` of every histogram in a report. It is dropped first of all.
 STEPS_OF_COUNTS: Final = {"counts": {"counts": {"histograms": {"__all__": {"steps"}}}}}
 CONFLICT: Final = 409
-#: The API's error code if the same token has changed something before.
+#: The API's error code, with the status `CONFLICT`, if the same token has changed something before.
 TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
 
 
 @dataclass(frozen=True)
 class Stage:
-    """The API's settings for sharing counts during a staged roll-out."""
+    """The API's settings for sharing counts during a staged roll-out, which brings a version to ever more devices."""
 
     #: The shortest time between two parts of counts.
     share_seconds: float
-    #: The previous version, if it should answer the same input.
+    #: The previous version, if the device should also run it on the same input, so that the two can be compared.
     compared_version: int | None
 
 
@@ -114,6 +124,7 @@ class Told:
     refusal: str = ""
     #: The seconds between two reports without news, if the API names them.
     report_seconds: float | None = None
+    #: Set during a staged roll-out.
     stage: Stage | None = None
 
 
@@ -151,8 +162,18 @@ class DeviceApi:
         transfers: Transfers | None = None,
         say: Callable[[str], None] = lambda _message: None,
     ) -> None:
+        """Prepare the calls, without sending a request.
+
+        Args:
+            identity: the device's enrolment, with the API's URL and the device's id.
+            key: the private key that signs its tokens.
+            http: sends the requests.
+            clock: returns the seconds since the epoch.
+            transfers: uploads and downloads files over links that may break. By default it uses `http`.
+            say: shows a message to the device's owner.
+        """
         self._say = say
-        self._has_lost_counts = False
+        self._has_lost_counts = False  # whether the owner has been warned that the deployment refuses the counts
         self.transfers = transfers or Transfers(http)
         self._identity = identity
         self._key = key
@@ -178,6 +199,7 @@ class DeviceApi:
         known = {"If-None-Match": etag} if etag else {}
         paced = _describe_interval(every) | ({"X-May-Sleep": "yes"} if may_sleep else {})
         reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known | paced | _describe_runtimes())
+        # These fields come from headers, and apply whatever the status is.
         told = partial(
             Told,
             seconds=_read_seconds(reply, "retry-after", 0),
@@ -205,13 +227,14 @@ class DeviceApi:
             if _problem(reply.body)[0] == "body_invalid" and (sent := fields & report.model_dump().keys()):
                 omitted |= sent
                 reply = post(report.model_dump_json(exclude=omitted).encode())
+        # The owner is warned only once, and not at every report.
         if "counts" in omitted and not self._has_lost_counts:
             self._has_lost_counts = True
             self._say("the deployment does not accept this device's counts: its operator has to upgrade it")
         _require_success(reply)
 
     def feedback(self, sighting: Sighting, image: bytes) -> None:
-        """Send an image with its detections. Raises as `model` does."""
+        """Send an image with the model's detections, so that a reviewer can correct them. Raises as `model` does."""
         body = {
             "file": base64.b64encode(image).decode(),
             "task": sighting.task,
@@ -257,6 +280,7 @@ class DeviceApi:
                 f"{offered.ticket} {offered.deadline} {cause}" for offered, cause in declined.items()
             )
         reply = _require_success(self._call("GET", f"/device/tasks/next?{query}", None, headers))
+        # 204 (No Content) means that there is no work now.
         if reply.status != 204:
             return NextTask(self._read(Ticket, reply))
         return NextTask(
@@ -264,12 +288,15 @@ class DeviceApi:
         )
 
     def heartbeat(self, ticket: Ticket, *, has_stopped: bool = False) -> None:
-        """Report that training continues, or hand the ticket back. Raises as `model` does."""
+        """Report that training continues, or with `has_stopped` hand the ticket back. Raises as `model` does."""
         body = Heartbeat(ticket=ticket.ticket, has_stopped=has_stopped).model_dump_json().encode()
         _require_success(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/heartbeat", body, JSON))
 
     def offer(self, ticket: Ticket, offer: UpdateOffer, part_bytes: int | None = None) -> UpdateReply:
-        """Offer an update: the answer says that it counts, or where to upload it first. Raises as `model` does."""
+        """Offer an update: the answer says that it counts, or where to upload it first. Raises as `model` does.
+
+        `part_bytes` is the size of the parts in which the device wants to upload it.
+        """
         return self._offer(f"/device/rounds/{quote(ticket.round_id, safe='')}/updates", offer, part_bytes)
 
     def send_update(self, ticket: Ticket, offer: UpdateOffer, update: bytes) -> None:
@@ -279,7 +306,7 @@ class DeviceApi:
         self.transfers.upload(lambda size: self.offer(ticket, next(offers), size), MemorySource(update))
 
     def send_evaluation(self, ticket: Ticket, tally: Tally | None) -> None:
-        """Answer a ticket whose work is `evaluate`; None if the device cannot measure.
+        """Answer a ticket whose work is `evaluate`. `tally` is None if the device cannot measure the model.
 
         The call can be repeated. Raises as `model` does.
         """
@@ -289,9 +316,10 @@ class DeviceApi:
     # --- sites
 
     def site_work(self, run_id: str | None) -> SiteTicket | None:
-        """Return the site's work in a run, or its oldest work, or None.
+        """Return the site's work in the run `run_id`, or without a run its oldest work. Return None if there is none.
 
-        Raises `WorkUnknown`, and the errors of `model`.
+        Raises `WorkUnknown` if this release cannot read the ticket. That error has the ids with which the site can
+        refuse the work. It also raises the errors of `model`.
         """
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
         reply = _require_success(
@@ -308,7 +336,7 @@ class DeviceApi:
             raise WorkUnknown(message, named.run_id, named.ticket) from error
 
     def describe_program(self, task: str, program: str) -> TaskSpec | None:
-        """Return the description of a task's current program, if it has this hash. Raises as `model` does."""
+        """Return the spec of a task's current program if its hash is `program`, else None. Raises as `model` does."""
         query = urlencode({"task": task, "program": program})
         reply = _require_success(self._call("GET", f"/device/site/program?{query}", None, {}))
         return None if reply.status == 204 else self._read(TaskSpec, reply)
@@ -318,6 +346,7 @@ class DeviceApi:
 
         The call can be repeated. Raises as `model` does.
         """
+        # A small update travels in the answer itself, which saves the upload.
         if isinstance(update, bytes) and 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
             answer = answer.model_copy(update={"update": base64.b64encode(update).decode()})
         offer = partial(self._offer, "/device/site/answers", answer)
@@ -360,6 +389,7 @@ class DeviceApi:
         )
 
     def _read(self, kind: type[Reply], reply: Answer) -> Reply:
+        """Parse an answer's body as the contract `kind`, or raise `ApiRefused`."""
         try:
             return kind.model_validate_json(reply.body)
         except ValidationError as error:
@@ -368,8 +398,10 @@ class DeviceApi:
     def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
         """Send a request, and repeat it once if this device's clock was wrong or its token had been used.
 
-        A request may arrive twice, by accident or as a replay. That must not stop the device:
-        with a new token it learns the outcome of the first.
+        A request may reach the API twice, by accident or because an attacker replays it. The API then refuses the
+        second copy's token, which must not stop the device: with a new token it learns the outcome of the first copy.
+
+        Raises `DeviceRefused` if the device itself is rejected. Other error statuses are returned to the caller.
         """
         reply = self._send(method, path, body, headers)
         if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
@@ -382,6 +414,7 @@ class DeviceApi:
         return reply
 
     def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+        """Send a request once, with a token. Every method but GET counts as a change, and gets a new token."""
         identifying = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
         return self._http.request(method, self._identity.api + path, {**headers, **identifying}, body)
 
@@ -419,9 +452,10 @@ class DeviceApi:
 def enrol(
     http: Http, api: str, code: str, key: PrivateKey, wake: str | None = None, *, is_site: bool = False
 ) -> Enrolment:
-    """Send the public key and return the API's enrolment of this device. `wake` is the function that wakes a site.
+    """Register the device's public key, and return the API's enrolment of this device.
 
-    With `is_site`, a refusal has the advice for a site's owner.
+    `api` is the API's URL, and `code` the enrolment code from the operator. `wake` is the Lambda function through which
+    the operator wakes a site. With `is_site`, the message of a refusal has the advice for a site's owner.
 
     Raises:
         ApiRefused: the code is not valid.
@@ -443,7 +477,10 @@ def _describe_interval(every: float | None) -> dict[str, str]:
 
 
 def _describe_runtimes() -> dict[str, str]:
-    """Return the headers that say which models this device runs. ONNX Runtime may be installed while it runs."""
+    """Return the headers that say which models this device can run. Each constant is a dict with one header.
+
+    They are not cached, because ONNX Runtime may be installed while the device runs.
+    """
     kinds = {INPUT_KINDS: ",".join(name for kind in KINDS for name in (kind.name, *kind.features))}
     return (
         RUNS_ANY_MODEL
@@ -468,6 +505,7 @@ def _require_success(reply: Answer) -> Answer:
 
 
 def _read_stage(reply: Answer) -> Stage | None:
+    """Return the settings of a staged roll-out from an answer's headers, or None if the roll-out is not staged."""
     if reply.headers.get("x-staged") != "yes":
         return None
     compared = reply.headers.get("x-compared-version", "")
@@ -475,6 +513,7 @@ def _read_stage(reply: Answer) -> Stage | None:
 
 
 def _read_seconds(reply: Answer, header: str, default: float) -> float:
+    """Return a header's whole number of seconds, or `default` if the header is missing or has anything else."""
     text = reply.headers.get(header, "")
     return float(text) if text.isdecimal() else default
 
@@ -485,7 +524,10 @@ def _was_used(reply: Answer) -> bool:
 
 
 def _problem(body: bytes) -> tuple[str, str]:
-    """Return the code and message of an error; errors of API Gateway have no code."""
+    """Return the code and message of an error's body.
+
+    The code is empty for API Gateway's own errors, and for any body that is not an error.
+    """
     try:
         problem: Any = json.loads(body)
         if "error" in problem:

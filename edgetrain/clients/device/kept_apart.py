@@ -1,7 +1,18 @@
 """Keep the folder of `--keep` out of the training data.
 
-Its labels are the model's own guesses, and a model that learns from those only confirms its errors. Running and
-training may be separate processes that never run at the same time, so each leaves a note that the other reads.
+With `edgetrain device run --keep`, a device stores the inputs that its model was unsure of, for the owner to correct
+(`keeping.py`). Their labels are the model's own guesses, and a model that learns from those only confirms its errors.
+
+Running and training may be separate processes that never run at the same time, so each leaves a file that the other
+reads when it starts (`starting.py`):
+
+- Running puts a *mark* into the kept folder (`mark`). Training refuses data with such a folder (`require_corrected`).
+- Training leaves a *note* with the path of its data (`claim_for_training`). Running refuses to keep inputs below that
+  path (`require_outside_training`).
+
+The note is in the task's *training folder*, which is `training/TASK` in the device's own folder. Personal models and
+`Device` in the Python API also read it, to find the owner's examples. An argument `disk` performs the writes, so that
+tests can make them fail.
 """
 
 import os
@@ -20,8 +31,9 @@ from edgetrain.errors import UsageError
 MARK: Final = ".edgetrain-keep"
 #: A file in a task's training folder on the device, with the path of its data.
 DATA_NOTE: Final = "data_folder"
-#: The file next to it with the settings for reading them.
+#: The file next to it with the owner's settings for reading the data (`SiteData`). It is absent for the defaults.
 SETTINGS_NOTE: Final = "data_settings.json"
+#: The explanation in both refusals.
 REASON: Final = "the model would learn from labels that nobody has corrected"
 
 
@@ -57,6 +69,7 @@ def require_corrected(data: Path) -> None:
         if (folder := Path(name).resolve()) in seen:  # links may form a circle
             folders.clear()
         seen.add(folder)
+        # A mark with another folder's path was copied or moved here, and no longer applies.
         if MARK in files and _read_noted_path(folder / MARK) == folder:
             raise UsageError(
                 f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. "
@@ -77,7 +90,11 @@ def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteDat
 
 
 def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
-    """Return the data and the settings that `claim_for_training` has last noted in a task's folder, if it has."""
+    """Return the data's folder and settings that `claim_for_training` has last noted in `training`, or None.
+
+    Raises:
+        UsageError: the file with the settings is damaged.
+    """
     data = _read_noted_path(training / DATA_NOTE)
     file = training / SETTINGS_NOTE
     if data is None:
@@ -89,11 +106,13 @@ def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
 
 
 def _note(file: Path, folder: Path, disk: Disk) -> None:
+    """Store the absolute path of `folder` in `file`. Nothing is written if the file already has that path."""
     if _read_noted_path(file) != folder.resolve():
         replace_file(disk, file, os.fsencode(folder.resolve()))
 
 
 def _read_noted_path(file: Path) -> Path | None:
+    """Return the path that `_note` has stored in a file, or None if the file does not exist."""
     try:
         return Path(os.fsdecode(file.read_bytes()))
     except FileNotFoundError:

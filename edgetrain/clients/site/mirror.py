@@ -1,4 +1,11 @@
-"""Keep a folder equal to the objects under a prefix, so that the readers of files can read a site's data."""
+"""Keep a folder equal to the objects under a prefix, so that the readers of files can read a site's data.
+
+A site's data may be in its owner's S3 bucket, but the readers in `edgetrain.datasets` need local files. So `places.py`
+calls `mirror` whenever the site opens a task's data. Only what has changed since the last call is downloaded.
+
+An object's *tag* is a value from the store's listing that changes with its content. A *name* is a file's path relative
+to the folder. The *record* is a JSON file in the folder, which maps the name of each copied file to its tag.
+"""
 
 import hashlib
 import json
@@ -18,6 +25,7 @@ RECORD: Final = ".edgetrain-mirror.json"
 COPIES: Final = 8
 #: A file takes whole blocks of this size on the disk.
 BLOCK: Final = 4096
+#: The longest name of a file or folder that common file systems allow.
 MAX_NAME_BYTES: Final = 255
 
 
@@ -25,12 +33,11 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     """Copy the new and changed objects under `prefix` into `folder`, and delete the files of those that are gone.
 
     `prefix` is a folder, with or without its `/`, or one object.
-    Returns a SHA-256 over the keys and the versions of their content.
+    Returns a SHA-256 over the objects' keys and tags, which changes whenever the data do.
 
     Raises:
-        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk,
-            or the folder has other files.
-            Nothing was changed.
+        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk, or the folder has
+            files but no record, and so is not a mirror. No file was changed.
         TransientError: an object changed while it was copied.
     """
     objects = data_objects(store, prefix)
@@ -44,6 +51,7 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
         for name, listed in objects.items()
         if (copied.get(name), present.get(name)) == (listed.tag, listed.size)
     }
+    # A changed object is in both: its old file is deleted, and the new one is copied.
     stale = present.keys() - kept.keys()
     missing = [name for name in objects if name not in kept]
     folder.mkdir(parents=True, exist_ok=True)
@@ -53,7 +61,7 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
             f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, "
             f"and {room // limits.MIB:,} MB are free: expected a larger disk, or a prefix with only the task's files"
         )
-    # The record never names a file that is being replaced, so an interrupted copy is made again.
+    # The record never names a file that is being replaced, so the next call repeats an interrupted copy.
     _record(folder, kept)
     _delete(folder, stale)
     pool = ThreadPoolExecutor(COPIES, thread_name_prefix="mirror")
@@ -61,15 +69,19 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
         for name in pool.map(lambda name: _copy(store, objects[name], folder, name), missing):
             kept[name] = objects[name].tag
     finally:
+        # After an error, start no further copies, and record those whose results have arrived.
         pool.shutdown(cancel_futures=True)
         _record(folder, kept)
     return hashlib.sha256(json.dumps([[listed.key, listed.tag] for listed in objects.values()]).encode()).hexdigest()
 
 
 def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
-    """Return the objects by the paths of their files.
+    """Return the objects under `prefix` by the names of their files.
 
-    Keys that end in `/` are the folders that S3's console creates.
+    Keys that end in `/` are the folders that S3's console creates, and are left out.
+
+    Raises:
+        DataFileInvalid: a key cannot be a file's path inside the mirror.
     """
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
     found = [listed for listed in store.listing(prefix) if not listed.key.endswith("/")]
@@ -85,6 +97,7 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
                 f"the key {listed.key!r} is not a valid path below {below}: rename the object, without `//`, "
                 f"`./` and `../`, and with names of at most {MAX_NAME_BYTES} bytes"
             )
+        # S3 allows both `a` and `a/b`, but on a disk `a` cannot be both a file and a folder.
         if any(str(parent) in objects for parent in PurePosixPath(name).parents):
             raise DataFileInvalid(
                 f"a folder of the key {listed.key!r} is also the key of an object: rename one of them"
@@ -93,7 +106,10 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
 
 
 def _recorded(folder: Path) -> dict[str, str]:
-    """Return the tags of the files that were copied earlier; none if a process ended while it wrote them."""
+    """Return the folder's record. It is empty for a new folder, and if a process ended while it wrote the record.
+
+    A folder with files but no record is refused, because `mirror` would delete those files.
+    """
     if not (folder / RECORD).exists():
         if folder.exists() and any(folder.iterdir()):
             raise DataFileInvalid(f"{folder} has files that are not copies of objects: expected a new or empty folder")
@@ -131,4 +147,5 @@ def _copy(store: ObjectStore, listed: ListedObject, folder: Path, name: str) -> 
 
 
 def _on_disk(size: int) -> int:
+    """Return the bytes that a file of this size takes on the disk: its size, rounded up to whole blocks."""
     return -(-size // BLOCK) * BLOCK

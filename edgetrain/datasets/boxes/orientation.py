@@ -1,7 +1,11 @@
 """Convert boxes of images that EXIF rotates: programs record boxes and sizes before or after the rotation.
 
 A camera may store a photograph on its side, with an EXIF tag that says how to turn it. Models get the upright image.
-Labelling programs differ in which of the two they measure, and do not say so: `AnnotatedFolder` guesses the `Frame`.
+Labelling programs differ in which of the two they measure, and do not say so. `AnnotatedFolder` (`annotated_folder.py`)
+therefore guesses the `Frame` of a data set from a sample of its images, and then calls `upright_boxes` for each image.
+
+An image has three sizes here: the *stored* one, which is in its file's `Header`; the *upright* one after the turn; and
+the *recorded* one, which the annotations state.
 """
 
 from enum import Enum
@@ -13,10 +17,11 @@ import numpy.typing as npt
 from edgetrain.inputs.images.decoding import SIDES_SWAPPED
 from edgetrain.inputs.images.photographs import Header
 
+#: Width and height, in pixels.
 Size = tuple[int, int]
 Numbers = npt.NDArray[np.float64]
 
-#: Tolerance between two aspect ratios, as a fraction: a scaled image has whole pixels.
+#: The fraction by which two aspect ratios may differ and still count as equal. Resizing rounds to whole pixels.
 ALIKE: Final = 0.01
 
 
@@ -34,7 +39,7 @@ def upright_size(header: Header) -> Size:
 
 
 def is_size_before_turn(recorded: Size, header: Header) -> bool:
-    """Return whether a size can only be the one before the image's rotation."""
+    """Return whether a recorded size can only be the stored one: it equals that, and the turn changes the size."""
     return recorded == (header.width, header.height) != upright_size(header)
 
 
@@ -48,7 +53,8 @@ def upright_boxes(
         recorded: The image's width and height in the annotations.
         header: The header of the image's file.
         frame: What the annotations refer to.
-        drawn: Which boxes were computed as fractions of `recorded`, and so need scaling even in a `MIXED` frame.
+        drawn: [n], true for the boxes that the labelling program computed as fractions of `recorded`, as Label Studio
+            does for outlines. They need scaling even in a `MIXED` frame.
     """
     stored = (header.width, header.height)
     upright = upright_size(header)
@@ -67,7 +73,7 @@ def upright_boxes(
 
 
 def _factors(to: Size, from_: Size) -> Numbers:
-    # One factor for each of x, y, width and height.
+    """Return the factors for x, y, width and height that scale boxes from one image size to another."""
     return np.array([to[0] / from_[0], to[1] / from_[1]] * 2)
 
 

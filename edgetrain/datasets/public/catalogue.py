@@ -3,6 +3,9 @@
 A data set is either a folder of images with boxes from a repository (`PublicDataset`), or a few files of arrays
 (`PublicFiles` in `files.py`). Both are *pinned*: checksums fix their content, so that every user gets the same
 examples.
+
+`from_options.py` and `loading.py` look up a data set here by its name. They read the user's own copy if there is one
+(`users_copy`), and otherwise `download.py` fetches the files.
 """
 
 import hashlib
@@ -37,6 +40,7 @@ class PublicDataset:
     folder: str
     digests: Mapping[str, str]
     kilobytes: int
+    #: What the data set is, and who made it.
     credit: str
     licence: str
 
@@ -60,6 +64,7 @@ class PublicDataset:
         if not folder.is_dir():
             return False
         files = list(files_below(folder))
+        # The files of each pinned subfolder. `complete` is false if there is any file outside them.
         parts = {part: [file for file in files if file.is_relative_to(folder / part)] for part in self.digests}
         complete = sum(map(len, parts.values())) == len(files)
         return complete and all(hash_files(folder, parts[part]) == digest for part, digest in self.digests.items())
@@ -93,7 +98,7 @@ DATASETS: Final[dict[str, PublicDataset | PublicFiles]] = {
 
 
 def public_dataset(name: str) -> PublicDataset | PublicFiles:
-    """Return a data set by its name, in which case, hyphens and underscores do not count.
+    """Return a data set by its name. Letter case, hyphens and underscores in the name are ignored.
 
     Raises:
         UsageError: there is no such data set.
@@ -107,7 +112,7 @@ def public_dataset(name: str) -> PublicDataset | PublicFiles:
 
 
 def format_credit(dataset: PublicDataset | PublicFiles) -> str:
-    """Return the line that is shown whenever a data set is used."""
+    """Return the line with a data set's authors, URL and licence, which is shown whenever the data set is used."""
     address = dataset.origin if isinstance(dataset, PublicFiles) else dataset.repository
     return f"{dataset.credit} ({address}). Licence: {dataset.licence}."
 
@@ -131,6 +136,7 @@ def users_copy(dataset: PublicDataset | PublicFiles) -> Path | None:
     if not isinstance(dataset, PublicFiles):  # the user may have cloned the repository, or unpacked its archive
         names += [dataset.checkout, dataset.archive_folder]
         inner = dataset.folder
+    # The data may be in the repository's subfolder `inner`, or directly in the named folder.
     for name in names:
         for folder in (top / name / inner, top / name):
             if folder.is_dir():
@@ -144,7 +150,7 @@ def users_copy(dataset: PublicDataset | PublicFiles) -> Path | None:
 def hash_files(folder: Path, files: list[Path]) -> str:
     """Return the SHA-256 of what `sha256sum` prints for files, sorted by their paths relative to `folder`.
 
-    CRLF in text counts as LF.
+    In text files, CRLF counts as LF, so that a clone made on Windows has the same hash.
     """
     digest = hashlib.sha256()
     for name in sorted(file.relative_to(folder).as_posix() for file in files):

@@ -1,4 +1,14 @@
-"""`edgetrain.datasets.load`: a public data set as arrays by client."""
+"""`edgetrain.datasets.load`: a public data set as arrays by client.
+
+`load` is the public function. `--dataset` reaches the same `fetch_and_read` through `from_options.py`, so both give the
+same examples.
+
+Some data sets have *owners*, such as hospitals, and each owner becomes a client. Any other is divided among made-up
+clients, whose shares of each class are drawn from a Dirichlet distribution (`Division`). A `Pair` is the arrays
+`(x, y)`. The *pinned* files are those whose checksums `files.py` lists.
+
+The docstrings of `Dataset` and `load` are published in docs/reference/python.md.
+"""
 
 import sys
 from collections.abc import Callable
@@ -70,6 +80,7 @@ def load(
         if progress:
             sys.stderr.write(f"{text}\n")
 
+    # This takes the place of a progress bar: it prints the title once, and ignores the progress.
     def announce_step(title: str) -> AbstractContextManager[Progress]:
         note(title)
         return nullcontext(lambda _done, _total: None)
@@ -79,7 +90,10 @@ def load(
 
 @dataclass(frozen=True)
 class Division:
-    """Settings that divide data without owners among clients. A setting that is None has its default."""
+    """Settings that divide data without owners among clients. A setting that is None has its default.
+
+    `alpha` is the parameter of the Dirichlet distribution: small values give each client few classes.
+    """
 
     clients: int | None
     alpha: float | None
@@ -101,18 +115,22 @@ class Division:
 
     @property
     def values(self) -> tuple[int, float]:
-        """Return the number of clients and alpha."""
+        """Return the number of clients and alpha, with the defaults filled in."""
         return CLIENTS if self.clients is None else int(self.clients), float(self.alpha or ALPHA)
 
 
 def fetch_and_read(
     dataset: PublicFiles, division: Division, note: Callable[[str], None], counting: Counting
 ) -> Dataset:
-    """Show the credit, get the files, and read them. See `load` for the errors."""
+    """Show the credit, get the files, and read them. See `load` for the errors.
+
+    `note` shows a line of text, and `counting` opens a progress bar for a download.
+    """
     division.check(dataset)
     note(format_credit(dataset))
     read = dataset.read(_files(dataset, counting))
     if isinstance(read, Owned):
+        # Each owner has its own test examples, and the common test set joins them all.
         clients = dict(sorted(read.train.items()))
         tests = dict(sorted(read.test.items()))
         xs, ys = zip(*tests.values(), strict=True)
@@ -121,6 +139,7 @@ def fetch_and_read(
         x, y = read.train
         test = read.test
         tests = {}
+        # `parts` has, for each client, the positions of its examples.
         try:
             parts = dirichlet(y, *division.values, division.seed)
         except ValueError as error:

@@ -1,4 +1,11 @@
-"""A public data set of arrays as a source of clients' parts."""
+"""Present a public data set of arrays as a `ClientSource`, the interface through which labelled data are imported.
+
+For `--dataset`, `from_options.py` calls `check_task`, loads the arrays (`loading.py`), and wraps them in one of the two
+classes here. `PublicSource` is for data that have *owners*, such as hospitals, which become the clients.
+
+A source yields *parts*. A `ClientPart` has a client's id, whether the examples are held out for testing, and their `x`
+and `y`. A source's `description` identifies its content, and is stored with the imported data set.
+"""
 
 import hashlib
 import math
@@ -29,6 +36,7 @@ def check_task(task: Task, dataset: PublicFiles) -> None:
         wrong = f"takes examples of {one}, but data set {dataset.name} has {other}"
     elif len(task.labels) != len(dataset.labels):
         wrong = f"has {len(task.labels)} classes, but data set {dataset.name} has {len(dataset.labels)}"
+    # Labels are matched by their numbers, so other names are fine. The same names in another order would be mixed up.
     elif set(task.labels) == set(dataset.labels) and task.labels != dataset.labels:
         wrong = f"has the classes in another order than data set {dataset.name} ({', '.join(dataset.labels)})"
     else:
@@ -37,7 +45,7 @@ def check_task(task: Task, dataset: PublicFiles) -> None:
 
 
 class PublicSource(ClientSource):
-    """The clients of a data set that has its own, each with its test examples."""
+    """A data set that has its own clients, each with its training and test examples."""
 
     kind: ClassVar[str] = "public"
 

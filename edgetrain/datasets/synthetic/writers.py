@@ -1,7 +1,11 @@
 """Generate writers of letters and digits, for the task `femnist` without LEAF's files (`--generate-writers`).
 
-Each writer is a client with a personal style (`writing_styles.py`). No person wrote these letters, so the clients' ids
-begin with `generated`.
+FEMNIST, from the benchmark LEAF, has handwritten characters grouped by their writers. Here each writer is a client with
+a random personal style (`writing_styles.py`), in which letters from fonts and pen strokes (`glyphs.py`) are drawn. No
+person wrote these letters, so the clients' ids begin with `generated`.
+
+`from_options.py` creates the source. Like every `ClientSource`, it yields *parts*: one client's training or test
+examples. `hold_out` is the rule that chooses each writer's test examples.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,7 +23,7 @@ from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.femnist import Femnist
 
-#: The version of the generated data: raised with every change of what is drawn.
+#: The version of the generator, which a data set's description records. Raise it whenever the images change.
 VERSION: Final = 1
 MAX_WRITERS: Final = 10_000
 #: Packages of which another version may draw a pixel differently.
@@ -27,7 +31,7 @@ DRAWN_BY: Final = ("numpy", "pillow")
 
 
 class GeneratedWriters(ClientSource):
-    """`writers` generated writers. Each depends on the seed and its own number, not on how many there are."""
+    """A source of `writers` clients. Each depends on the seed and its own number, not on how many there are."""
 
     kind: ClassVar[str] = "generated"
 
@@ -40,6 +44,7 @@ class GeneratedWriters(ClientSource):
         self._writers = writers
         self._seed = seed
         self._hold_out = hold_out
+        # An alphabet has a shape for each character, from one font or one set of pen strokes.
         self._alphabets = alphabets()
 
     def description(self) -> Mapping[str, Any]:
@@ -63,6 +68,7 @@ class GeneratedWriters(ClientSource):
             client = f"generated-{number:05d}"
             x, y = self.writer(number)
             values, labels = checked_examples(self._task, client, x, y)
+            # A boolean for each image, which is true for those of the test set.
             held_out = self._hold_out.rows(client, len(y))
             yield ClientPart(client, False, values[~held_out], labels[~held_out])
             if held_out.any():
@@ -72,5 +78,6 @@ class GeneratedWriters(ClientSource):
         """Return all images [n, 28, 28] and labels [n] of one writer."""
         rng = np.random.default_rng([self._seed, number])
         hand = draw_writing_style(rng, len(self._alphabets))
+        # The style also decides the number of the writer's images, and how frequent each label is.
         labels = rng.choice(len(self._task.labels), hand.samples, p=hand.shares)
         return write(hand, labels, self._task.labels, self._alphabets, rng), labels

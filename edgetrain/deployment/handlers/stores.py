@@ -1,7 +1,9 @@
-"""The stores and settings that the environment of a route's function names.
+"""The stores and settings that the environment of a Lambda function names.
 
-Each handler in `lambdas/api/` creates one `Stores`, and passes the parts that its route needs. The variables are set in
-`stacks/routes/functions.py`.
+A *store* is an object through which the server's code reaches a bucket, one kind of row in the state table, or an AWS
+service. A handler in `lambdas/api/` creates one `Stores`, and passes the parts that its route needs to the code in
+`edgetrain.server`, which therefore need not know the resources' names. `stacks/routes/functions.py` sets the variables
+for these handlers. A few other functions, such as WatchFleet and RunSchedules, use the class in the same way.
 """
 
 import json
@@ -34,15 +36,16 @@ from edgetrain.storage.executions import Execution, StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
 from edgetrain.storage.s3 import S3ObjectStore
 
-#: An endpoint may use all of the time that the caller waits.
+#: The options of the client that invokes SageMaker's endpoints. `PROMPT`, which all other clients use, has short
+#: timeouts because a caller waits. A prediction may take nearly all of the time that the API allows for a request.
 ENDPOINT: Final = replace(PROMPT, read_timeout=25)
 
 
 class Stores:
     """Creates each store on first use, so a function needs only the variables of those that it uses.
 
-    A store whose variable is missing raises `RuntimeError`.
-    Handlers take their stores on import, so that the cold start fails.
+    A store whose variable is missing raises `RuntimeError`. Handlers take their stores when they are imported, so such
+    a mistake makes the function fail as it starts, and not in some later request.
     """
 
     def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
@@ -51,7 +54,7 @@ class Stores:
         self._creating = threading.Lock()  # boto3's sessions are not thread-safe
 
     def variable(self, name: str) -> str:
-        """Return a variable of the environment."""
+        """Return a variable of the environment, or raise `RuntimeError` if it is missing or empty."""
         return named(self.environment, name)[0]
 
     def client(self, service: str) -> Any:
@@ -63,57 +66,69 @@ class Stores:
 
     @cached_property
     def data(self) -> S3ObjectStore:
+        """Return DataBucket."""
         return self._bucket("DATA_BUCKET")
 
     @cached_property
     def runs(self) -> S3ObjectStore:
+        """Return RunsBucket. For the runs' rows and status, see `watched_runs`."""
         return self._bucket("RUNS_BUCKET")
 
     @cached_property
     def models(self) -> S3ObjectStore:
+        """Return ModelsBucket."""
         return self._bucket("MODELS_BUCKET")
 
     @cached_property
     def images(self) -> S3ImageStore | None:
-        """Return the store for incoming images, or None if the deployment does not store them."""
+        """Return the store for the images that are sent for detection, or None if the deployment does not keep them."""
         bucket = self.environment.get("PICTURES_BUCKET")
         return S3ImageStore(self.client("s3"), bucket) if bucket else None
 
     @cached_property
     def state_table(self) -> DynamoStateTable:
+        """Return the rows of runs and their receipts."""
         return DynamoStateTable(*self._table())
 
     @cached_property
     def tickets(self) -> DynamoTickets:
+        """Return the rows by which devices and browsers join rounds: check-ins, open rounds and tickets."""
         return DynamoTickets(*self._table())
 
     @cached_property
     def devices(self) -> DynamoDevices:
+        """Return the rows of enrolled devices."""
         return DynamoDevices(TableRows(*self._table()))
 
     @cached_property
     def monitoring(self) -> MonitoringStore:
+        """Return the rows with the counts, drift and evaluations of the versions that are in use."""
         return self.devices.monitoring
 
     @cached_property
     def schedules(self) -> ScheduleStore:
+        """Return the rows of the schedules that retrain or measure tasks."""
         return ScheduleStore(TableRows(*self._table()))
 
     @cached_property
     def sites(self) -> SiteStore:
+        """Return the rows of sites and their work."""
         return SiteStore(TableRows(*self._table()))
 
     @cached_property
     def changes(self) -> ChangeStore:
+        """Return the audit log of requests that change the deployment."""
         return ChangeStore(TableRows(*self._table()))
 
     @cached_property
     def feedback(self) -> FeedbackStore:
+        """Return the store for images with corrected boxes. Its rows are in the table, and its images in DataBucket."""
         data = self.data
         return FeedbackStore(*self._table(), data)
 
     @cached_property
     def executions(self) -> StepFunctionsExecutions:
+        """Return the executions of the state machine that `STATE_MACHINE_ARN` names."""
         machine = self.variable("STATE_MACHINE_ARN")
         return StepFunctionsExecutions(self.client("stepfunctions"), machine)
 
@@ -124,10 +139,12 @@ class Stores:
 
     @cached_property
     def waiting(self) -> StepFunctionsTasks:
+        """Return the sender of callbacks, which continue an execution that waits for clients."""
         return StepFunctionsTasks(self.client("stepfunctions"))
 
     @cached_property
     def endpoints(self) -> SageMakerEndpoints:
+        """Return the SageMaker endpoints: those of single tasks, and the shared one."""
         names = endpoint_names(self.environment)
         return SageMakerEndpoints(self.client("sagemaker-runtime"), names, self.environment.get("SHARED_ENDPOINT"))
 
@@ -138,7 +155,7 @@ class Stores:
 
     @cached_property
     def rounds(self) -> Rounds:
-        """Return the services for clients that train."""
+        """Return the stores and the clock for the routes through which remote clients take part in a round."""
         return Rounds(
             runs=self.runs,
             models=self.models,
@@ -150,17 +167,17 @@ class Stores:
 
     @property
     def idle_seconds(self) -> int | None:
-        """Return the pause of idle devices, if the deployment fixes it."""
+        """Return the seconds between an idle device's requests for work, if the deployment fixes them."""
         return int(self.environment.get("IDLE_POLL_SECONDS", 0)) or None
 
     @cached_property
     def watched_runs(self) -> Runs:
-        """Return the runs with their status."""
+        """Return the reader of runs and their status, for the routes that show them."""
         return Runs(self.state_table, self.executions)
 
     @cached_property
     def watched_rounds(self) -> WatchedRounds:
-        """Return the rounds of all runs."""
+        """Return the reader of the runs' rounds, for the routes that show them."""
         return WatchedRounds(self.runs, self.state_table, self.tickets, self.sites)
 
     @cached_property

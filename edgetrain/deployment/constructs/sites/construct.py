@@ -1,7 +1,15 @@
 """The construct `Site`: a data owner's part of a federation, in the owner's account.
 
 The work is divided so that no function can both read the owner's data and reach the internet. This file creates the
-functions, `walls.py` has their grants and the isolated network, and `workflow.py` calls them in turn.
+functions, `walls.py` has their grants and the isolated network, and `workflow.py` calls them in turn. Users import the
+construct as `edgetrain.cdk.Site`.
+
+`rules` is the site's *policy*: the owner's settings for which data may be read, and what may leave. An `Objects` value,
+such as `site_walls.COURIER`, lists the key patterns that a role may read, write or delete in one bucket.
+`acknowledge_objects` gives the linter cdk-nag the reason for the wildcards in those patterns. The *target* is the
+platform for which the code is packaged: AWS, or this machine for the embedded cloud.
+
+The docstrings of `Site` and its constructor are published in docs/reference/python.md.
 """
 
 import os
@@ -37,6 +45,7 @@ from edgetrain.errors import SiteInvalid
 
 #: The courier holds only some parts of a file. Its memory gives it the processor time to move them.
 COURIER_MB: Final = 1024
+#: The time limits of two functions.
 COURIER_SECONDS = limits.LAMBDA_TIMEOUT_SECONDS
 WAKE_SECONDS = 60
 
@@ -84,6 +93,7 @@ class Site(Construct):
             "Layers",
             target=self._target,
             archives=build_layers(self._target, self._application),
+            # `layers.with_extra` adds this optional layer, with which the courier signs. `layers.plain` lacks it.
             extra="signatures",
         )
         self._bucket = site_walls.create_site_bucket(self)
@@ -97,16 +107,21 @@ class Site(Construct):
         wake = self._create_wake_function(rules, layers, machine)
         self.bucket: s3.IBucket = self._bucket
         self.state_machine: sfn.IStateMachine = machine
+        # If a SageMaker job trains, `train` is not a function, and is left out.
         self.functions: dict[str, lambda_.Function] = {
             part.name: part.function for part in (wake, courier, train) if isinstance(part, LeastPrivilegeFunction)
         }
+        # The commands `edgetrain site ...` read these outputs. They find them by their exact names, so the logical ids
+        # that the CDK would generate are overridden below.
         outputs = {
             "Bucket": self._bucket.bucket_name,
             "Courier": courier.function.function_arn,
             "Wake": wake.function.function_arn,
             "StateMachine": machine.state_machine_arn,
             "Policy": rules.sha256,
-            "Trial": "read",  # the state machines of earlier versions do not have this step
+            # This output shows that the state machine can run a *trial*, which only checks that the data can be read.
+            # Those of earlier versions cannot.
+            "Trial": "read",
         }
         for name, value in outputs.items():
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(SITE_OUTPUT_PREFIX + name)
@@ -116,8 +131,10 @@ class Site(Construct):
 
         It is a Lambda function, or a SageMaker job if the policy has an instance type.
         """
+        # `data` has pairs: one of the owner's buckets, and the objects in it that the policy allows to be read.
         data = site_walls.build_data_grants(self, rules)
         grants = [statement for bucket, objects in data for statement in build_bucket_statements(objects, bucket)]
+        # These are the KMS keys with which the owner's data are encrypted.
         if rules.data_keys:
             grants.append(iam.PolicyStatement(actions=["kms:Decrypt"], resources=[*rules.data_keys]))
         network = site_walls.create_isolated_network(self, self._bucket, [bucket for bucket, _ in data])
@@ -163,6 +180,7 @@ class Site(Construct):
             function_name=WAKE_PREFIX + get_short_stack_id(),
         )
         wake.function.add_environment("STATE_MACHINE", machine.state_machine_arn)
+        # The policy limits how often the operator may wake the site.
         wake.function.add_environment("WAKES_PER_DAY", str(rules.wakes_per_day))
         # The whole account is admitted, because the operator's roles change whenever its stack is recreated.
         wake.function.add_permission("Operator", principal=iam.AccountPrincipal(rules.operator))
@@ -181,7 +199,8 @@ class Site(Construct):
     ) -> LeastPrivilegeFunction:
         """Create one of the site's functions.
 
-        `objects` is its access to the site's bucket, and `seconds` its time limit.
+        `objects` is its access to the site's bucket, `grants` are its further permissions, and `seconds` is its time
+        limit. `more` is passed to `LeastPrivilegeFunction`.
         """
         function = LeastPrivilegeFunction(
             self,
