@@ -1,4 +1,11 @@
-"""How the clients of a round are divided among invocations of TrainClient."""
+"""Decide how the clients of a round are divided among invocations of TrainClient.
+
+This concerns only clients that are Lambda functions. A *batch* here is the clients that one invocation trains, not a
+batch of examples. A run's `max_concurrency` is the number of invocations that may run at a time.
+
+`server/rounds/participants/functions.py` divides a round's clients into `count_batches` batches. The estimates of time
+and cost in `server/reports/` call the same function, so that they agree with the run.
+"""
 
 from edgetrain import limits
 from edgetrain.contracts import RunInput
@@ -14,6 +21,7 @@ def count_batches(run_input: RunInput, clients: int) -> int:
     # Up to `MAX_BATCH_SECONDS`, one invocation can last the whole round. A longer round has a turn for each
     # `BATCH_SECONDS`; `-(-a // b)` divides and rounds up.
     turns = -(-seconds // limits.BATCH_SECONDS) if seconds > limits.MAX_BATCH_SECONDS else 1
+    # No batch is empty, and the outputs of all batches must fit into the payload of one state (`MAX_BATCHES`).
     return min(clients, turns * run_input.max_concurrency, limits.MAX_BATCHES)
 
 
@@ -26,9 +34,9 @@ def choose_concurrency(quota: int | None) -> int:
 
 
 def with_concurrency(run_input: RunInput, functions: int) -> RunInput:
-    """Return the input with `max_concurrency` set to `functions`.
+    """Return a copy of the input with `max_concurrency` set to `functions`.
 
-    A round's deadline is adjusted, unless the user has set it.
+    The default of `round_timeout_seconds` depends on that value, so it is recomputed unless the user has set it.
     """
     changed = run_input.model_copy(update={"max_concurrency": functions})
     if "round_timeout_seconds" in run_input.model_fields_set:

@@ -1,6 +1,13 @@
-"""Strategies, which compute the next model from a round's sums.
+"""Strategies, which compute the next model from a round's sums, and their lookup by a run's settings.
 
-Each file has one strategy, with its paper and equation at the top.
+Each strategy has its own file, with its paper and equation at the top. A `Strategy` (`base.py`) gets the `Sums` of the
+clients' updates, and may keep a `State` of arrays between rounds, such as momentum. CloseRound calls `get_strategy`.
+
+A robust `Rule` (`rule.py`), such as the median, needs the single updates, and replaces their mean. AggregateTile calls
+`get_rule`. A *client side* is the part of a strategy that runs on the clients (`client_sides.py`).
+
+`STRATEGY_DEFAULTS` lists the settings of each built-in strategy and rule, which are the arguments of its class. `RATE`
+is the name of the setting `server_learning_rate`. `CUSTOM_STRATEGY` is the name for a strategy in a user's Python file.
 """
 
 from typing import Any, Final
@@ -41,6 +48,7 @@ __all__ = [
     "state_names",
 ]
 
+#: The strategies that run only on the server, by their names in a run's input. `CLIENT_SIDES` has the others.
 STRATEGIES: Final[dict[str, type[Any]]] = {
     "fedavg": FedAvg,
     "fedprox": FedProx,
@@ -87,11 +95,15 @@ def get_strategy(settings: StrategySettings, server_learning_rate: float | None 
 
 
 def get_rule(settings: StrategySettings, code: bytes = b"", round_number: int = 1) -> Rule:
-    """Return the rule that the run's input names: one of `ROBUST_RULES`, or the user's own in `code`."""
+    """Return the rule that the run's input names: one of `RULES`, or the user's own, whose source is `code`.
+
+    Only a user's rule gets the `round_number`.
+    """
     if settings.name == CUSTOM_STRATEGY:
         return CheckedRule(
             load_custom_strategy(code, {**(settings.settings or {}), RATE: settings.server_learning_rate}), round_number
         )
+    # A built-in rule takes no learning rate, because `get_strategy` applies that to its result.
     fields = STRATEGY_DEFAULTS[settings.name].keys() - {RATE}
     rule: Rule = RULES[settings.name](**{field: getattr(settings, field) for field in fields})
     return rule

@@ -2,7 +2,16 @@
 
 The *client side* is the part of a strategy that runs at the client (`client.py`). When a run starts, the `describe_`
 functions check it, and return a `ClientHalf`, which travels in the clients' settings. Each client then calls
-`create_client_side` with these settings.
+`create_client_side` with these settings. A `ClientHalf` is only data, and a `ClientSide` has the methods to call.
+
+A strategy's class has a client side if it has a method `client` (docs/strategies.md). `CheckedStrategy` wraps such a
+class, built in or a user's own, and its `file` names the class in messages. Two settings of a run are implemented as
+client sides, too: `local_layers`, which keeps some layers on the clients, and `shared_moments`, which shares the second
+moments of the clients' Adam.
+
+*Auxiliary tensors* travel with the weights but are not part of the model, such as SCAFFOLD's control variates. A class
+declares groups of them in `further`. A client's *state* is the arrays that it keeps between rounds. In a *personalised*
+run, the method `own_model` makes each client's personal model from that state.
 """
 
 import re
@@ -26,8 +35,9 @@ from edgetrain.federated.strategies.shared_moments import SharedMoments
 
 #: Built-in strategies that have a client side as well as a server side.
 CLIENT_SIDES: Final[dict[str, type[Any]]] = {"scaffold": Scaffold, "fednova": FedNova, "ditto": Ditto}
-#: Attributes of a strategy's class that are fields of `ClientHalf`: its groups of auxiliary tensors, each with a shape
-#: or "weights"; how often a client trains in a round; and whether clients keep a state.
+#: Attributes of a strategy's class that are fields of `ClientHalf`. `further` maps each group of auxiliary tensors to a
+#: shape, or to "weights" for one tensor like each learned weight. `trainings` is how often a client trains in a round,
+#: and `has_state` whether clients keep a state.
 DECLARED_ATTRIBUTES: Final = ("further", "trainings", "has_state")
 #: Groups of auxiliary tensors that Edgetrain uses itself.
 RESERVED_GROUPS: Final = (ADAM, "int8")
@@ -45,6 +55,7 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
     """
     declared = {key: getattr(strategy.strategy, key) for key in DECLARED_ATTRIBUTES if hasattr(strategy.strategy, key)}
     if not strategy.has("client"):
+        # These two methods would never be called without a client side, so the author has probably forgotten `client`.
         if unused := next((key for key in ("apply_further", "own_model") if strategy.has(key)), None):
             raise StrategyInvalid(f"{strategy.file} has {unused}: expected a method client, too")
         return None
@@ -57,6 +68,7 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
             **declared,
         )
     except ValidationError as error:
+        # Name the first invalid attribute. For `further`, a fixed description replaces pydantic's message.
         key = str(error.errors()[0]["loc"][0])
         expected = (
             'short lower-case names, each with "weights" or a shape' if key == "further" else error.errors()[0]["msg"]
@@ -105,6 +117,7 @@ def describe_local_layers(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf
                 f"local_layers has {layer!r}: expected layers of task {spec.task!r} that have weights: {listed}"
             )
         local |= matched
+    # `learned` are the weights with gradients. Sharing only the others, such as moving statistics, would train nothing.
     if local.issuperset(tensor.name for tensor in spec.learned):
         raise InvalidRunInput("local_layers has all layers: expected at least one that clients share")
     names = tuple(tensor.name for tensor in spec.weights if tensor.name in local)
@@ -118,6 +131,7 @@ def create_client_side(settings: ClientSettings, code: bytes = b"") -> ClientSid
         StrategyInvalid: `code` does not define one.
     """
     client_side = settings.strategy
+    # Shared moments have no `ClientHalf`: the setting is their whole description.
     if client_side is None:
         return CheckedStrategy(SharedMoments(), "shared_moments").client_side() if settings.shared_moments else None
     if client_side.name == CUSTOM_STRATEGY:

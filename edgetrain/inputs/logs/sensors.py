@@ -1,4 +1,15 @@
-"""Make one log of the rows of several sensors. The column `x` of the sensor `gyro` becomes the channel `gyro.x`."""
+"""Make one log of the rows of several sensors. The column `x` of the sensor `gyro` becomes the channel `gyro.x`.
+
+A *log* is a table of readings in time. Each measured column is a *channel*, and the column of times is its *clock*. The
+readers of logs in `inputs/logs/` and `datasets/logs/` accept several sensors in three forms:
+
+- One table already has a column for each channel, such as `gyro.x`. It is used as it is.
+- Each sensor has its own file. `join_tables` joins them.
+- One table has a column that names each row's sensor. `spread_rows` splits it by sensor, and joins the parts.
+
+In a *joined* table, each row has the readings of one sensor, whose name is in the sensors' column. Names are compared
+by `plain`, which ignores letter case and extra spaces. `Table.find` returns a column's position, or None.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -16,12 +27,13 @@ from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.stacking import set_column, stack_tables
 from edgetrain.inputs.tables.table import Table
 
+#: The start of a note for the user. A table's `notes` pair it with the name of each skipped sensor.
 OTHER_SENSOR: Final = "Skipped the rows of sensors that the task does not use"
 
 
 @dataclass(frozen=True)
 class Sensors:
-    """The `names` of a log's sensors, if it has several, and the `column` that says whose a row is.
+    """The `names` of a log's sensors, if it has several, and the `column` that names each row's sensor.
 
     Clocks and the `shared` columns, such as the labels, belong to no sensor.
     """
@@ -32,20 +44,21 @@ class Sensors:
 
     @classmethod
     def from_settings(cls, settings: Windows, *shared: str | None) -> Self:
-        """Return the sensors of a task."""
+        """Return the sensors in a task's settings. `shared` names further columns of no sensor, and None is skipped."""
         return cls(settings.sensors, settings.sensor_column, tuple(filter(None, (settings.time_column, *shared))))
 
     def are_all_in(self, table: Table) -> bool:
-        """Return whether a table holds all sensors, by the names of its columns."""
+        """Return whether one table can hold all sensors: it has the sensors' column, or channels of each sensor."""
         return table.find(self.column) is not None or self._are_channels(table.names)
 
     def join_tables(self, tables: Mapping[str, Table]) -> Table:
-        """Return one table with the rows of each sensor's table.
+        """Return one table with the rows of each sensor's table. `tables` has them by the names of the sensors.
 
         A row is empty in the channels of the other sensors.
         """
         named = [self._name_channels(sensor, table) for sensor, table in tables.items()]
         joined = stack_tables([_rename_clock(table, named[0]) for table in named])
+        # `where` names a table in messages, so it lists all files from which the rows come.
         others = [name for name in dict.fromkeys(table.name for table in tables.values()) if name != joined.name]
         return replace(joined, where=" + ".join([joined.where, *others]))
 
@@ -87,6 +100,7 @@ class Sensors:
         return all(any(name.startswith(f"{plain(sensor)}.") for name in names) for sensor in self.names)
 
     def _name_channels(self, sensor: str, table: Table) -> Table:
+        """Return a sensor's table with its channels renamed to `SENSOR.NAME`, and a column with the sensor's name."""
         # These columns keep their names: clocks and their parts, the sensor's column, and the shared ones. A column `t`
         # may be a temperature, so its name alone does not make it a clock.
         shared = {*list_named_clocks(table, [TEMPERATURE]), *map(table.find, (self.column, *self.shared))}

@@ -2,7 +2,10 @@
 
 `packing.py` makes it from the blocks of a file. The cells stay bytes, in pieces that may be on the disk. Selecting rows
 only records their positions, and shares the pieces. A piece of plain numbers also has their values, so they are parsed
-once.
+once. A `Table` (`table.py`) has such columns or plain arrays, and the type `Cells` covers both.
+
+A *gap* is a cell without a value. A `SpooledArray` is an array in a temporary file, whose rows are read when it is
+indexed. NumPy's kind "S" is padded bytes, here in UTF-8, and "T" is text of any length.
 """
 
 from collections.abc import Iterator, Sequence
@@ -17,10 +20,10 @@ from edgetrain.common.spool import SpooledArray, locate_rows
 from edgetrain.common.text.numbers import Cell
 from edgetrain.inputs.tables.blocks import decode_cells
 
-#: The content of all cells besides gaps: numbers with this decimal mark or with none;
-#: or words with digits, such as times and ids.
+#: What all cells of a piece contain, apart from gaps. "." and "," mean numbers with that decimal mark, and "unmarked"
+#: numbers without one. "codes" means texts that have digits but are not numbers, such as times and ids.
 Content = Literal[".", ",", "unmarked", "codes"]
-#: The cells that an iteration decodes at once. Most end after a few.
+#: The number of cells that an iteration decodes at once. Most callers stop after a few, so a whole piece is too much.
 DECODED_AT_ONCE: Final = 1024
 
 
@@ -41,7 +44,8 @@ class PackedColumn:
         # The first row of each piece, followed by the number of all rows.
         self._starts = np.cumsum([0, *(len(piece.cells) for piece in pieces)])
         self._rows = range(self._starts[-1]) if rows is None else rows
-        #: The result of `distinct`, if it is small.
+        #: A cache for `distinct` in `cells.py`: the different cells, and each row's position among them. It is set only
+        #: if there are few different cells.
         self.indexed: tuple[list[Cell], Array] | None = None
 
     @classmethod
@@ -61,7 +65,10 @@ class PackedColumn:
     def __getitem__(self, rows: slice | Array) -> "PackedColumn": ...
 
     def __getitem__(self, rows: int | np.integer[Any] | slice | Array) -> Any:
-        """Return a cell, or some rows. They are read at once only if their order changes."""
+        """Return the cell at one position, or a column with the rows of a slice, a boolean mask or positions.
+
+        A selection reads no cells, unless it changes their order.
+        """
         if isinstance(rows, int | np.integer):
             at = int(self._rows[int(rows)])
             return PackedColumn(self._pieces, range(at, at + 1)).tolist()[0]
@@ -104,7 +111,7 @@ class PackedColumn:
         return (piece.cells[rows] for piece, rows in self._locate())
 
     def read_values(self) -> Array:
-        """Return a new array with the numbers, and NaN for all cells of other pieces."""
+        """Return a new array with each cell's number, and NaN for gaps and for all cells of pieces without values."""
         values = np.empty(len(self))
         begin = 0
         for piece, rows in self._locate():
@@ -114,8 +121,9 @@ class PackedColumn:
         return values
 
     def load(self, order: slice | Array = slice(None)) -> "PackedColumn":
-        """Return the cells as one piece in memory, in this order."""
+        """Return the cells as one piece in memory. `order` has their positions in this column, and may repeat some."""
         parts = [*self.read_parts()]
+        # Pieces of different kinds, such as bytes and floats, are decoded first, and joined in a common type.
         if len({part.dtype.kind for part in parts}) == 1:
             cells = np.concatenate(parts)
         else:
@@ -124,7 +132,11 @@ class PackedColumn:
         return PackedColumn([Piece(cells[order], self.content, values)])
 
     def select_like(self, other: "PackedColumn", selected: "PackedColumn") -> "PackedColumn | None":
-        """Return the rows that were `selected` from another column, if both can share the memory of their positions."""
+        """Select the same rows from this column as were `selected` from `other`, and share the array of positions.
+
+        Returns None if that is not possible: if the two columns do not have the very same object as their rows, or if
+        the selection was loaded into a new piece, to which its positions now refer.
+        """
         if self._rows is other._rows and selected._pieces is other._pieces:
             return PackedColumn(self._pieces, selected._rows)
         return None
@@ -150,6 +162,7 @@ def select_cells(columns: Sequence[Cells], rows: slice | Array) -> list[Cells]:
     Packed columns share one array of the selected positions, which a wide table would otherwise have for each column.
     """
     selected: list[Cells] = []
+    # The last packed column, and its selection.
     previous: tuple[PackedColumn, PackedColumn] | None = None
     for column in columns:
         if isinstance(column, PackedColumn):

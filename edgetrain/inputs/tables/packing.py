@@ -2,7 +2,12 @@
 
 `reading.join_pieces` calls `pack_columns` for large tables. Each block's column becomes a `Piece` of a `PackedColumn`
 (`packed.py`). Its `content` records whether all cells are numbers, or all are codes such as ids, so that later readers
-can skip the work for each cell.
+can skip the work for each cell. This is only a shortcut: a piece that it does not recognise gets no `content`, and its
+cells are later parsed in the slower, general way.
+
+A `Block` is some consecutive rows of a file, stored by column. Its text is mostly in arrays of NumPy's kind "S": bytes
+that are padded with zeros to one width. `view_bytes` shows such an array as uint8 [cells, width]. A *gap* is a cell
+without a value. The `spool` keeps arrays in memory up to a limit, and further ones in a temporary file.
 """
 
 from collections.abc import Iterable
@@ -19,12 +24,12 @@ from edgetrain.inputs.tables.packed import Content, PackedColumn, Piece
 #: For each byte, whether it is a digit, and whether it is a character that no number has.
 IS_DIGIT: Final = np.array([bytes([code]).isdigit() for code in range(256)])
 IS_TEXT: Final = np.array([TEXT.match(chr(code)) is not None for code in range(256)])
-#: The first cells, which show at little cost that most columns of words are such.
+#: The number of cells that are tested before a whole piece is. They rule out most columns of words at little cost.
 FIRST_CELLS: Final = 8
 
 
 def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Array, list[PackedColumn]]:
-    """Return the lines of all rows, and their columns."""
+    """Return each row's line number in its file, and the `width` columns of all blocks."""
     lines = bytearray()
     pieces: list[list[Piece]] = [[] for _ in range(width)]
     for block in blocks:
@@ -38,6 +43,7 @@ def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Arr
 
 
 def _pack_piece(cells: Array, spool: Spool) -> Piece:
+    """Store one column of a block in the spool, with its content and its values if those are recognised."""
     stored = spool.put(cells)
     if cells.dtype.kind == "f" and not np.isinf(cells).any():
         # Floats, as from Parquet, are their own values.
@@ -61,6 +67,7 @@ def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
             return None
         if (parsed := _parse_numbers(cells[is_number])) is None:
             return None
+    # Gaps stay NaN.
     values = np.full(len(cells), np.nan)
     content, values[is_number] = parsed
     return content, values
@@ -78,13 +85,14 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     line = padded.tobytes()[:-1]
     has_comma = b"," in line
     has_point = b"." in line
-    # Both marks together, or control characters, are left to the careful reader.
+    # With both marks, one may separate thousands. That, and control characters, are left to the general parser.
     if (has_comma and has_point) or padded.min() < SPACE:
         return None
     try:
         values = np.loadtxt([line.replace(b",", b".").decode("ascii")], delimiter=";", comments=None, ndmin=1)
     except ValueError:
         return None
+    # A semicolon inside a cell gives too many values.
     if len(values) != len(cells) or np.isinf(values).any():
         return None
     if has_comma:
@@ -93,7 +101,10 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
 
 
 def _are_codes(cells: Array) -> bool:
-    """Return whether each cell is empty, or has both a digit and a character that no number has. `#DIV/0!` is a gap."""
+    """Return whether each cell is empty, or has both a digit and a character that no number has.
+
+    Any `#` makes the result false, because a spreadsheet's error such as `#DIV/0!` looks like a code but is a gap.
+    """
     data = view_bytes(cells)
     is_code = IS_DIGIT.take(data).any(1) & IS_TEXT.take(data).any(1)
     return bool((is_code | (data[:, 0] == 0)).all() and not (data == ord("#")).any())

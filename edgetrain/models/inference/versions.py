@@ -1,7 +1,11 @@
 """Decide whether a published version can be run, and which of its files are needed.
 
-The version of a task with its own trainer runs as `model.onnx`. That file is attached after the version was published,
-so the stored manifest does not list it: `add_attached_onnx` completes the manifest.
+A version's *manifest* lists its files with their keys and checksums. Devices and endpoints use this module before they
+load a version, and the server before it promotes or rolls out one.
+
+Most versions run as a `.tflite` file. If a task has a *trainer*, which is its own training code, its version runs as
+`model.onnx`, and `onnx.json` describes that model. These files are *attached* after the version was published, so the
+stored manifest does not list them: `add_attached_onnx` completes the manifest.
 
 This module does not import NumPy.
 """
@@ -25,7 +29,7 @@ def read_attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> 
     `get` returns the bytes stored at a key.
 
     Raises:
-        DataInvalid: it is damaged.
+        DataInvalid: `onnx.json` is damaged.
     """
     key = keys.model_file(task, version, keys.ONNX_SPEC_FILE)
     try:
@@ -57,7 +61,7 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
 
     `get` returns the bytes stored at a key.
 
-    Stored signatures cover the result, so its encoding must never change.
+    Devices get these bytes, and the stored signatures of roll-outs cover them, so their encoding must never change.
     """
     listed = Manifest.model_validate_json(manifest)
     # The attached files follow those that the manifest lists itself.
@@ -77,10 +81,17 @@ def is_detector(manifest: Manifest) -> bool:
 
 
 def list_needed_files(manifest: Manifest) -> list[str]:
-    """Return the files from which a predictor is loaded and tested."""
+    """Return the names of the files that are needed to load a version and to test it.
+
+    Those that every such version must have are listed even if the manifest lacks them, so that `explain_unusable` can
+    report them. Optional ones are listed only if it has them.
+    """
+    # The optional reference has the histograms with which monitoring compares. A self-test is an input with its
+    # expected output. `golden` is the corresponding test of some detectors: an image with the expected detections.
     reference = {keys.REFERENCE_FILE} & _collect_file_names(manifest)
     if manifest.has_trainer:
         return [keys.ONNX_FILE, keys.SPEC_FILE, keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE, *reference]
+    # The file that describes the model's inputs and outputs.
     described = keys.DETECTOR_FILE if is_detector(manifest) else keys.SPEC_FILE
     tests = [keys.SELF_TEST_FILE] if keys.SELF_TEST_FILE in _collect_file_names(manifest) else []
     return [keys.MODEL_FILE, described, *tests, *reference, *([manifest.golden.picture] if manifest.golden else [])]
@@ -89,7 +100,7 @@ def list_needed_files(manifest: Manifest) -> list[str]:
 def explain_unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
     """Return why endpoints, or devices, cannot run a version, or None.
 
-    `manifest` has to come from `add_attached_onnx`.
+    `manifest` has to come from `add_attached_onnx`. `on_devices` only chooses the command that the message advises.
     """
     names = _collect_file_names(manifest)
     version = f"version {manifest.version} of task {manifest.task!r}"

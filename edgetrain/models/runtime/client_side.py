@@ -4,7 +4,12 @@ Some strategies, such as SCAFFOLD, change how a client trains. Their method `cli
 global weights, the client's stored state and a function `train`, and returns the client's update. A user may have
 written that method, so everything that it passes back is checked here, with messages that name its file.
 
-Tensors that travel with the weights but are not part of the model, such as control variates, are called *auxiliary*.
+`updates.py` calls `run_client_side` when a client trains. `own_weights` serves *personalised* runs, in which each
+client has its own model. A client's *state* is the arrays that the strategy keeps for it between rounds.
+
+Tensors that travel with the weights but are not part of the model, such as control variates, are called *auxiliary*. A
+strategy's class declares their groups in `further`. In a task's spec, `weights` describes all of the model's tensors,
+and `learned` only those with gradients. `Tensors` is a mapping from their names to arrays.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -24,7 +29,8 @@ from edgetrain.models.runtime.optimizers import Adam
 from edgetrain.models.runtime.steps import Correction, steps_of
 from edgetrain.models.runtime.training_program import Outcome
 
-#: Trains on the client's examples from these weights.
+#: Trains on the client's examples. Its arguments are the first weights, the settings, an Adam to continue with, and a
+#: correction of each gradient.
 RunTraining = Callable[[Tensors, ClientSettings, Adam | None, Correction | None], Outcome]
 #: NumPy's kinds of arrays that a state may have: truth values, whole numbers and floats.
 NUMBERS: Final = "biuf"
@@ -67,6 +73,7 @@ def run_client_side(
     weights = drop_auxiliary_tensors(base)
     strategy = terms.settings.strategy
     max_trainings = 1 if strategy is None else strategy.trainings
+    # One loss for each call of `train`, so the length also counts the calls.
     losses = list[float | None]()
 
     def train(
@@ -98,6 +105,7 @@ def run_client_side(
         has_correction = constant is not None or anchor is not None
         outcome = run(first, settings, adam, Correction(constant, anchor) if has_correction else None)
         losses.append(outcome.loss)
+        # A strategy that has passed `moments` gets their new values back.
         roots = {} if adam is None else dict(zip(learned, adam.roots(), strict=True))
         return Trained(first, outcome.weights, outcome.steps, settings, roots)
 
@@ -110,6 +118,7 @@ def run_client_side(
         else base[group + AUXILIARY + ONLY]
         for group, shape in terms.settings.auxiliary_groups.items()
     }
+    # The strategy changes `work.state` in place, and puts the auxiliary tensors of its update into `work.sent`.
     state_copy = {name: values.copy() for name, values in state.items()}
     work = Work(terms.round, assignment.client, examples, terms.settings, weights, learned, received, state_copy, train)
     delta = _fitted(f"{client_side.file}: the result of client", client_side.client(work), spec.weights)
@@ -189,6 +198,7 @@ def _checked_state(file: str, state: Any, settings: ClientSettings) -> ClientSta
 
 
 def _is_numbers(values: Any) -> bool:
+    """Return whether a value converts to an array of numbers or truth values."""
     try:
         return np.asarray(values).dtype.kind in NUMBERS
     except ValueError:  # rows of different lengths
@@ -196,11 +206,12 @@ def _is_numbers(values: Any) -> bool:
 
 
 def _some(names: Collection[str]) -> str:
+    """Return the end of a message about an unknown tensor: an example of the expected names, or that there are none."""
     return f"names such as {next(iter(names))!r}" if names else "nothing, because the strategy's class has no `further`"
 
 
 def _read_only(tensors: Tensors) -> dict[str, Float32]:
-    """Return views that cannot be changed: the next client gets the same arrays."""
+    """Return views that a strategy cannot change, because the next client in this process gets the same arrays."""
     views = {name: values.view() for name, values in tensors.items()}
     for view in views.values():
         view.flags.writeable = False

@@ -1,7 +1,11 @@
 """The clients' optimisers, with the equations of Keras's.
 
-With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That turns Adam into
-AdamW (I. Loshchilov, F. Hutter: "Decoupled Weight Decay Regularization", ICLR 2019).
+`training_program.py` creates one with `optimizer_of`. An optimiser never touches the weights: it turns gradients into
+*steps*, which `steps.py` then subtracts. In the equations, w is a weight, g its gradient and lr the learning rate, and
+m and v are the first and the second moment.
+
+`steps.py` also applies `weight_decay`, before it subtracts the step: w <- w - w weight_decay lr. That turns Adam into
+AdamW (I. Loshchilov, F. Hutter: "Decoupled Weight Decay Regularization", ICLR 2019), so both use the class `Adam`.
 """
 
 from abc import ABC, abstractmethod
@@ -23,11 +27,13 @@ class Optimizer(ABC):
     changes this state itself, and calls only `next_rate`.
     """
 
+    #: The name by which the engine in C selects its own code for this optimiser.
     name: ClassVar[str]
     first: Sequence[Float32] = ()
     second: Sequence[Float32] = ()
 
     def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float]) -> None:
+        """Allocate the moments that the `settings` call for, as zeros with the `shapes` of the learned weights."""
         self.settings = settings
         shapes = list(shapes)
         if settings.get("momentum") or "beta_1" in settings:
@@ -61,7 +67,7 @@ def optimizer_of(shapes: Iterable[tuple[int, ...]], settings: ClientSettings) ->
 
 
 class Momentum(Optimizer):
-    """SGD with momentum: m <- momentum m + lr g. The step is m, or with Nesterov's momentum lr g + momentum m."""
+    """SGD with momentum: m <- momentum m + lr g. The step is m, or with the setting `nesterov` lr g + momentum m."""
 
     name = "momentum"
 
@@ -103,7 +109,8 @@ class Adam(Optimizer):
         m <- m + (1 - beta_1) (g - m),   v <- v + (1 - beta_2) (g^2 - v)
         w <- w - lr sqrt(1 - beta_2^t) / (1 - beta_1^t) m / (sqrt(v) + epsilon)
 
-    If v continues from `earlier` steps, its t is larger by that number.
+    A strategy may pass on v from earlier rounds (`continue_from`). The t in beta_2^t then includes the `earlier` steps,
+    but that in beta_1^t does not, because m starts from zero.
     """
 
     name = "adam"
@@ -121,7 +128,10 @@ class Adam(Optimizer):
         self._steps = self._earlier = 0
 
     def continue_from(self, roots: Iterable[Float32], earlier: int) -> None:
-        """Begin with second moments that count as the mean of `earlier` steps, given as the result of `roots`."""
+        """Begin with second moments that count as the mean of `earlier` steps. Call this before the first step.
+
+        `roots` has the form that the method `roots` returns, so this squares them and undoes the bias correction.
+        """
         self._earlier = earlier
         for root, second in zip(roots, self.second, strict=True):
             np.multiply(root * root, np.float32(self._correction), out=second)
@@ -132,6 +142,7 @@ class Adam(Optimizer):
 
     @property
     def _correction(self) -> float:
+        """Return 1 - beta_2^t. The second moment starts at zero, and so is too small by this factor."""
         return 1 - self._beta_2 ** (self._earlier + self._steps)
 
     def next_rate(self, learning_rate: float) -> float:
@@ -145,6 +156,7 @@ class Adam(Optimizer):
         for step, first, second in zip(gradients, self.first, self.second, strict=True):
             first += np.float32(1 - self._beta_1) * (step - first)
             second += np.float32(1 - self._beta_2) * (step * step - second)
+            # step = rate m / (sqrt(v) + epsilon), computed in the gradient's own memory.
             np.sqrt(second, out=step)
             step += np.float32(self._epsilon)
             np.divide(first, step, out=step)

@@ -2,7 +2,14 @@
 
 The layers before it are frozen, and their output is the *features*. A ridge regression needs only the sums of features
 times features and of features times labels. Clients compute these exactly (`products.py`), and the server solves the
-layer from their total (`fitting.py`).
+layer from their total (`fitting.py`). A client calls `compute_sums`, and CloseRound calls `compute_next_model`.
+
+The *targets* are what the regression predicts: a one-hot row for a class, or else the labels themselves. The *kernel*
+is the layer's matrix [features, outputs]. "Weight" mostly means an example's weight in the sums.
+
+The sums are exact because they are in fixed point. Each factor is cut into *digits* of 18 bits, half of them behind the
+point, and each sum of products is stored as several int64, its *limbs*. The *step* is the smallest difference that a
+factor's digits can show. It is unrelated to the argument `step`, which has the round's number and seed.
 """
 
 from collections.abc import Mapping
@@ -24,12 +31,14 @@ from edgetrain.federated.learners.linear.products import MAX_LIMB, add_products,
 from edgetrain.federated.learners.linear.relative import REFERENCES, compute_targets
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, to_float32
 
-#: Labels and a few features, which may be a table's raw columns, get twice the digits of a backbone's many features.
+#: The numbers of digits of a factor. Labels have `LONG`. So do up to `MAX_LONG_FEATURES` features, because they may be
+#: a table's raw columns of any scale. The many features of a pretrained network have `SHORT`.
 LONG = 4
 SHORT = 2
 MAX_LONG_FEATURES = 256
-#: Numbers are refused if even the largest has fewer steps.
+#: Numbers are refused if even the largest is below this many steps, because rounding would leave too little of them.
 MIN_STEPS: Final = 64
+#: The examples whose digits are in memory at a time. `add_products` is exact for up to 2^19.
 ROWS_AT_ONCE: Final = 2048
 #: A feature is constant if its variance is below this share of its mean square.
 CONSTANT: Final = 1e-13
@@ -42,6 +51,7 @@ class LinearLearner(Learner):
     fixed signs, and share a weight.
     """
 
+    # The most that one example adds to one of the sums.
     max_term = MAX_LIMB
     rounds = 1
     max_rounds = 1
@@ -57,8 +67,11 @@ class LinearLearner(Learner):
         # The signs for folding are the same in every run, so that all clients and the server agree on them.
         self._signs = np.where(draw_uniform(Step(0, 0), "signs", features) < 1 / 2, -1.0, 1.0)
         self._digits = LONG if width <= MAX_LONG_FEATURES else SHORT
-        #: Limbs and sums of: features by features; features by 1 and targets; 1 and targets, their squares,
-        #: and the squared weight.
+        #: An update has three parts, each of the shape [limbs, sums]. With an example's weight w, features x and
+        #: targets t, they are the sums over the examples of:
+        #: 1. w x_i x_j, for the lower triangle;
+        #: 2. w x_i and w x_i t_k, as [width, 1 + targets];
+        #: 3. w and w t_k, followed by w² and w t_k².
         self._shapes = (
             (self._digits, width * (width + 1) // 2),
             ((self._digits + LONG) // 2, width * (1 + targets)),
@@ -73,7 +86,14 @@ class LinearLearner(Learner):
         return [part.reshape(shape) for part, shape in zip(np.split(sums, self._ends), self._shapes, strict=True)]
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:  # noqa: ARG002 (it starts anew)
-        """See `Learner.compute_sums`. Each factor includes the root of its example's weight."""
+        """Return the three parts of `_shapes` for a batch of examples, as one vector of integers.
+
+        Both factors of a product include the root of the example's weight, so the product is weighted once. The
+        present `model` is not needed, because the layer is solved from scratch.
+
+        Raises:
+            DataInvalid: the weights, the features or the labels do not fit the range of their digits.
+        """
         sums = np.zeros(self.sums, np.int64)
         lower = np.tri(self._width, dtype=bool)  # the products of features are symmetric, so only half are sent
         of_features, of_both, of_labels = self._split_parts(sums)
@@ -81,6 +101,7 @@ class LinearLearner(Learner):
         inputs = batch.x.reshape(len(weights), -1)
         outputs: Array = batch.y.reshape(len(weights), -1)
         if self._settings.is_relative:
+            # A forecast's target is the change since the last reading. An example without one gets the weight 0.
             outputs, has_target = compute_targets(inputs, outputs)
             weights = weights * has_target
         features = self._fold(inputs[:, : len(self._signs)]) * np.sqrt(weights)
@@ -98,6 +119,8 @@ class LinearLearner(Learner):
             x = split_digits(features[rows], self._digits)
             y = split_digits(np.hstack([roots, targets]), LONG)
             squared = split_digits(np.hstack([weights[rows], targets]), LONG)
+            # These are views, so `add_products` adds into `sums`. Each lambda multiplies one digit of each factor, and
+            # sums over the examples.
             means, squares = np.hsplit(of_labels, 2)
             add_products(of_features, x, x, lambda one, other: (one.T @ other)[lower])
             add_products(of_both, x, y, lambda one, other: one.T @ other)
@@ -106,7 +129,11 @@ class LinearLearner(Learner):
         return BatchSums(sums)
 
     def _find_sample_weights(self, batch: Batch) -> Float64:
-        """Return the examples' weights without those of their classes, which change only the priors."""
+        """Return the examples' weights, divided by the weights of their classes.
+
+        `batch.weights` includes both. The classes' weights must not affect the regression: `_solve` applies them to the
+        priors, the class frequencies that the probabilities assume.
+        """
         if batch.weights is None:
             return np.ones(len(batch.x))
         if not isinstance(self._spec.class_weight, tuple):
@@ -123,12 +150,17 @@ class LinearLearner(Learner):
         return folded
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:  # noqa: ARG002
-        """See `Learner.compute_next_model`. The model stays if no example has a weight."""
+        """Return the layer's kernel and bias, solved from the `total` of the clients' sums.
+
+        The model is unchanged if the examples' total weight is not positive.
+        """
         of_features, of_both, of_labels = map(read_sums, self._split_parts(total))
         # The first of the labels' sums is the total weight of all examples.
         if (weight := of_labels[0]) <= 0:
             return dict(model)
-        with np.errstate(all="ignore"):  # false sums need not be those of any examples
+        # A faulty client can send sums that no examples would give. The model must still be finite, so NumPy's warnings
+        # are silenced here, and `nan_to_num` cleans the result below.
+        with np.errstate(all="ignore"):
             kernel, bias = self._solve(of_features / weight, of_both / weight, of_labels / weight, weight)
             # Undo the folding: each feature gets the weights of its column, with its own sign.
             kernel = kernel[np.arange(len(self._signs)) % self._width] * self._signs[:, None]
@@ -142,7 +174,10 @@ class LinearLearner(Learner):
     def _solve(
         self, of_features: Float64, of_both: Float64, of_labels: Float64, weight: float
     ) -> tuple[Float64, Float64]:
-        """Return the kernel for folded features, and the bias, from means of products and the total weight."""
+        """Return the kernel [width, targets] for folded features, and the bias [targets].
+
+        The three arrays are the parts of `_shapes`, divided by the total `weight`, and so are weighted means.
+        """
         products = np.zeros((self._width, self._width))
         lower = np.tri(self._width, dtype=bool)
         products[lower] = products.T[lower] = of_features
@@ -150,7 +185,8 @@ class LinearLearner(Learner):
         centre, cross = np.hsplit(of_both.reshape(self._width, -1), [1])
         _, squared_weight = of_labels.reshape(2, -1)[:, 0]
         means, squares = of_labels.reshape(2, -1)[:, 1:]
-        examples = max(1.0, weight / squared_weight)  # Kish's effective sample size
+        # Kish's effective sample size is (sum of w)² / sum of w². `squared_weight` is already divided by the sum of w.
+        examples = max(1.0, weight / squared_weight)
         covariance = products - centre * centre.T
         cross = cross - centre * means
         kind = self._spec.kind
@@ -162,13 +198,16 @@ class LinearLearner(Learner):
         variances = squares - means * means
         # `repeats` examples are made from the same data, as overlapping windows are, and so count as one.
         independent = max(1.0, examples / (self._settings.repeats or 1))
+        # Examples from long recordings resemble their neighbours, so `calibrate` then lowers the confidence.
         is_series = bool(self._settings.is_series)
         ridge = fit_ridge(
             covariance, cross[used], variances, independent, is_joint=kind == "classification", is_exact=self.is_exact
         )
         solved = ridge.kernel
+        # These two are final for a regression. For classes, `calibrate` turns the regression's scores into logits.
         bias = means
         if kind == "classification":
+            # The means of one-hot targets are the classes' shares of the examples.
             priors = np.ones(len(means)) if self._spec.class_weight == "balanced" else means * self._class_weights
             solved, bias = calibrate(ridge, means, priors, is_series=is_series)
         elif kind == "multilabel":
@@ -196,6 +235,7 @@ def _check_task(spec: TaskSpec, features: int) -> None:
     # `masked` means that the model ignores some outputs as padding. It is unrelated to secure aggregation.
     if spec.kind == "detection" or spec.steps or spec.masked:
         raise TaskInvalid(f"{start} needs one answer for each example, without boxes, steps or masks: remove `learner`")
+    # The layer has an output for each label. Two classes may also share one logit.
     outputs = {len(spec.labels)}
     if spec.kind == "classification" and len(spec.labels) == 2:
         outputs.add(1)
@@ -214,9 +254,9 @@ def _check_task(spec: TaskSpec, features: int) -> None:
 
 
 def _check_range(values: Array, digits: int, name: str, remedy: str) -> None:
-    """Refuse numbers that would be clipped or rounded away.
+    """Raise `DataInvalid` for numbers that would be clipped or rounded away with this many digits.
 
-    The message may leave the client, so it has none of them.
+    The message may leave the client, so it contains none of the values.
     """
     step, most = compute_range(digits)
     largest = np.abs(values).max()

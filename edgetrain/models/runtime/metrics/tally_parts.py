@@ -9,7 +9,15 @@ kinds of part:
 - sums of values and their products (*moments*), for R² and correlations;
 - histograms of scores, for AUC and average precision, which are therefore approximate.
 
-A sum of real numbers is stored in fixed point, as `WIDTH` digits, so that adding it is exact.
+A sum of real numbers is stored in fixed point, as `WIDTH` digits of a *wide sum* (`federated/sums/wide_sums.py`), so
+that adding it is exact.
+
+"Site" stands for any client here, also a device. *Answers* are the model's outputs. *Rows* are what a mean is taken
+over: examples, or their steps or pixels if each has a label. *Pooled* counts treat each label of each example as one
+yes-or-no question, as micro averages do. `Counts` is an array of int64.
+
+All formulas take the same three arguments, and all `count` functions the same two, so many ignore one as `_`. With
+`only_defined`, a metric that would divide by zero is NaN; without it, the metric gets a default such as 0.
 """
 
 import math
@@ -44,34 +52,37 @@ from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers
 from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, numbers_of
 
-#: Metric -> the weight of a label's examples in its divisor; the rest is that of the predictions.
+#: These metrics divide a label's correct predictions by s * its examples + (1 - s) * its predictions. This maps each
+#: metric to its s, which is called `of_truth` below.
 SHARES: Final = {"precision": 0.0, "recall": 1.0, "f1_score": 0.5}
-#: Cell of the confusion matrix -> the factors of all labels, the correct predictions,
-#: the examples and the predictions in it.
+#: Each cell of the confusion matrix is a linear combination of the four pooled counts: all questions, true positives,
+#: actual positives and predicted positives. These are the factors.
 CELLS: Final = {
     "true_positives": (0, 1, 0, 0),
     "false_positives": (0, -1, 0, 1),
     "false_negatives": (0, -1, 1, 0),
     "true_negatives": (1, 1, -1, -1),
 }
-#: Histograms cover the logits of classes up to this size, and detections from MIN_SCORE to this score.
-#: The last bins take the rest.
+#: Histograms cover the logits of classes from -LOGIT to LOGIT, and the scores of detections from MIN_SCORE to
+#: TOP_SCORE. Values beyond these go into the outermost bins.
 LOGIT: Final = 32.0
 TOP_SCORE: Final = 0.999
-#: COCO's overlaps from 0.5 to 0.95, and the recalls at which it takes the precision.
+#: The number of COCO's thresholds for the overlap of boxes (IoU 0.5 to 0.95), and the recalls at which COCO takes the
+#: precision.
 OVERLAPS: Final = 10
 RECALLS: Final = np.linspace(0, 1, 101)
 #: The detections in a bin are taken to be spread evenly over this many scores.
 SCORES_IN_BIN: Final = 16
-#: A smaller variance is only the rounding of the sums.
+#: A variance up to this counts as 0, because it may be only the rounding of the sums, which have `FRACTION` bits behind
+#: the point.
 NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
 
 
 class Sample:
     """A model's answers for a site's test set, in the forms that the parts count. Padding is left out.
 
-    `measure` computes the metrics that a Keras task defines as functions.
-    The inputs `x` give a forecast's naive answers.
+    `tested` has the labels, the answers and the mean loss. `measure` computes the metrics that a Keras task defines as
+    functions. The inputs `x` give the *naive answers*, which need no model, such as a forecast's last reading.
     """
 
     def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None, x: Array | None = None) -> None:
@@ -84,6 +95,7 @@ class Sample:
         self.answers = tested.answers[kept]
         #: The weight of a site's mean: its examples, or their steps that count.
         self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
+        # Each step or pixel has its own numbers, which are on the last axis.
         if spec.has_shaped_numbers:
             self.rows = self.labels.size // self.labels.shape[-1]
 
@@ -94,7 +106,7 @@ class Sample:
 
     @cached_property
     def heads(self) -> dict[str, "Sample"]:
-        """Return the sample of each head, by its name."""
+        """Return the sample of each head, by its name. A *head* is one output of a model that has several."""
         by_head = split_heads(self.spec, self.labels, self.answers)
         return {
             name: Sample(one.spec, Tested(one.labels, one.answers, None, math.nan)) for name, one in by_head.items()
@@ -102,7 +114,7 @@ class Sample:
 
     @cached_property
     def matches(self) -> dict[int, Matches]:
-        """Return a detector's detections by class."""
+        """Return a detector's detections by class, each marked as right or wrong at each overlap."""
         return matches_of(detections_in(self.spec, self.answers), self.labels, self.spec.labels)
 
     def mean(self, metric: str) -> float:
@@ -115,13 +127,14 @@ class Sample:
 
     @cached_property
     def _own(self) -> dict[str, float]:
+        """Return the metrics that the task defines as functions."""
         tested = self._tested
         return {} if self._measure is None else self._measure(tested.labels, tested.answers, tested.counted)
 
 
 @dataclass(frozen=True)
 class Part:
-    """A section of a tally: `fixed` numbers, followed by some `histograms`.
+    """A section of a tally. It has `fixed` numbers, followed by `histograms` histograms with equally many bins.
 
     `count` returns its numbers for a sample and a number of bins. Metrics that need the same counts share the part with
     that `name`.
@@ -135,7 +148,7 @@ class Part:
     digits_from: int | None = None
 
     def added(self, one: Counts, other: Counts) -> Counts:
-        """Return the part for the examples of both, with digits as small as those of each.
+        """Return the sum of two values of this part. Wide sums are carried, so that their digits do not grow.
 
         Raises:
             OverflowError: a sum is too large.
@@ -156,14 +169,16 @@ Formula = Callable[[Counts, int, bool], float]
 
 def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     """Return what sites count for a metric, and its formula."""
-    if metric in spec.evaluated:  # a value, without answers to count
+    # A task's own trainer returns these metrics as finished values, so there are no answers to count.
+    if metric in spec.evaluated:
         return _mean_part(metric), _mean
     name = SHORT_METRICS.get(metric, metric)
     width = len(spec.labels)
     first = int(spec.kind == "classification" and width == 2)  # of two classes, only the second counts
     foreground = slice(int(spec.kind == "classification"), None)  # class 0 is the background
-    # The sizes: `labels` has right answers, examples and answers for each label. `pooled labels` has these three once,
-    # after the number of all labels. `moments` has five wide sums for each number (`_count_moments`).
+    # `labels` is [3, labels]: each label's correct predictions, examples and predictions. `pooled labels` has the
+    # number of all questions, and then those three counts once. `moments` has five wide sums for each predicted number
+    # (`_count_moments`). `pooled ranks` has two histograms: the scores of the positives, and those of the negatives.
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
     pooled = Part("pooled labels", _count_pooled, 4)
     moments = Part("moments", _count_moments, 5 * WIDTH * width, digits_from=0)
@@ -189,11 +204,16 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     for key, overlaps in (("ap50", 1), ("ap", OVERLAPS)):
         part = Part(key, partial(_count_detections, overlaps), width, 2 * overlaps * width)
         recipes[key] = part, partial(_average_precision, overlaps, width)
+    # Any other metric, such as the loss or the accuracy, is a mean over the rows.
     return recipes.get(name) or (_mean_part(name), _mean)
 
 
 def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
-    """Return the counts for a detector's constant box, in about `room` numbers, and the formula of its AP50."""
+    """Return the part and the formula for a detector's baseline, which draws the same box of a class in every image.
+
+    Clients count how often each box of a fixed grid hits an object, in about `room` numbers. The formula returns the
+    AP50 of the best boxes.
+    """
     classes = len(spec.labels)
     # Each class takes one number for its objects, and one for each box.
     boxes = grid_boxes(room // classes - 1)
@@ -214,13 +234,17 @@ def _count_mean(metric: str, sample: Sample, _: int) -> Counts:
 
 
 def counted_mean(mean: float, rows: int) -> Counts:
-    """Return 0 and a metric's sum over the rows; or 1 and zeros, if it is not a number or too large."""
+    """Return a client's numbers for a mean: a flag, followed by the digits of `mean * rows`.
+
+    If that product is NaN or too large, the flag is 1 and the digits are zeros.
+    """
     total = mean * rows
     is_number = abs(total) < MAX_SUM
     return np.array([not is_number, *encode_digits([Fraction(total if is_number else 0)])], np.int64)
 
 
 def _mean(sums: Counts, rows: int, _: bool) -> float:
+    """Return the mean over all rows, or NaN if any client has set the flag of `counted_mean`."""
     return math.nan if sums[0] else float(decode_digits(sums[1:])[0] / rows)
 
 
@@ -228,6 +252,7 @@ def _mean(sums: Counts, rows: int, _: bool) -> float:
 
 
 def _count_pooled(sample: Sample, _: int) -> Counts:
+    """Return the four pooled counts to which the factors of `CELLS` apply."""
     pooled = sample.classes.pooled
     return np.array([len(pooled.given), *pooled.counts[:, 0]], np.int64)
 
@@ -238,6 +263,7 @@ def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: int, on
 
 
 def _overlap(counted: slice, sums: Counts, _: int, only_defined: bool) -> float:
+    """Return the mean intersection over union of the `counted` labels."""
     return overlap_of(sums.reshape(3, -1)[:, counted], only_defined=only_defined)
 
 
@@ -293,6 +319,7 @@ def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> flo
         if only_defined and not true_variance:
             return math.nan
         if metric == "r2_score":
+            # If the truth is constant, R² is 1 for exact predictions, and otherwise 0.
             values.append(float(1 - ee / true_variance) if true_variance else float(not ee))
         elif metric == "pearson_correlation":
             values.append(
@@ -311,7 +338,7 @@ def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> flo
 
 
 def make_naive_part(names: Sequence[str]) -> Part:
-    """Return the part with the errors of a forecast's naive answers."""
+    """Return the part with the errors of the naive answers that have these `names`."""
     return Part("naive", partial(_count_naive_errors, names), 3 * WIDTH * len(names), digits_from=0)
 
 
@@ -347,11 +374,12 @@ def _bins_of(values: Array, low: float, high: float, bins: int) -> Array:
 
 
 def _count_ranks(answers: Answers, bins: int) -> Counts:
-    """Return [labels, 2, bins]: the scores of the examples with and without each label.
+    """Return [labels, 2, bins], flattened: histograms of the scores of the examples with and without each label.
 
     Bins are narrowest at a probability of 1/2.
     """
     chances = answers.log_chances[:, answers.counted]
+    # `chances` are log p. If an example has exactly one class, the score is log(p / (1 - p)): this class or not.
     with np.errstate(divide="ignore"):  # the logit of a certain class is infinite
         logits = chances - np.log(-np.expm1(chances)) if answers.is_exclusive else answers.logits
     # Bins are equally wide in arcsinh(logit). Then each example gets the number of its histogram, 2 * label if it has
@@ -379,12 +407,13 @@ def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
 
 
 def _pr_auc(sums: Counts, _: int, only_defined: bool) -> float:
+    """Return the area under the precision-recall curve: the mean, over the positives, of the precision at their bin."""
     has, lacks = sums.reshape(2, -1)
     return mean_of([has @ _precisions(has, lacks) / has.sum()] if has.any() else [], 0.0, only_defined=only_defined)
 
 
 def _precisions(right: Counts, wrong: Counts) -> Array:
-    """Return the precision down to each bin."""
+    """Return for each bin the precision of all predictions in that bin and in those with higher scores."""
     return np.asarray(right.cumsum() / np.maximum((right + wrong).cumsum(), 1))
 
 
@@ -407,7 +436,10 @@ def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
 
 
 def score_counts_of(sums: Counts, classes: int, images: int) -> ScoreCounts:
-    """Return the detections of all classes by their scores, from the sums of the part `ap50`."""
+    """Return the right and wrong detections of all classes by their scores, from the sums of the part `ap50`.
+
+    `images` is the number of test images. A detector's score threshold can be chosen from the result.
+    """
     # [classes, 2, bins] is summed over the classes, and each bin is then divided into `SCORES_IN_BIN` equal parts.
     right, wrong = np.maximum(sums[classes:], 0).reshape(classes, 2, -1).sum(0, np.float64).repeat(SCORES_IN_BIN, 1)
     edges = np.linspace(_logit(TOP_SCORE), _logit(MIN_SCORE), len(right) + 1)
