@@ -1,4 +1,12 @@
-"""Call the API's routes by their declarations, and wait for what is slow to start on AWS."""
+"""Call the API's routes by their declarations, and wait for what is slow to start on AWS.
+
+The doctor, which checks a deployment, makes its API requests with a `Caller`: `examination.py` creates it, and
+`checks.py` uses it. `diagnosis.py` explains a `CallFailed` to the user.
+
+`ROUTES` declares each route under its name: its `key`, such as `GET /models/{task}`, and the type of the body for each
+successful status. So every call also checks that the deployed API answers as this release declares. A `Reply` is the
+raw HTTP response, and an `Answer` adds its timing and the parsed body.
+"""
 
 import json
 import time
@@ -13,17 +21,21 @@ from pydantic import TypeAdapter, ValidationError
 from edgetrain.sdk.detection.api_client import Reply, Send, read_problem
 from edgetrain.server.api.routes import ROUTES
 
-#: The API's codes while an endpoint starts.
+#: The API's error codes while a SageMaker endpoint starts.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
-#: API Gateway's own statuses while its authoriser does not know a new app client,
-#: and while a route or a function is throttled.
+#: API Gateway's own statuses: while its authoriser does not yet know a new app client of Cognito, which has got the
+#: token; and while a route or a function is throttled.
 UNKNOWN_CLIENT = 401
 THROTTLED = (429, 503)
 
 
 @dataclass(frozen=True)
 class Answer:
-    """The last reply to a call of a route. `sent_at` is by the API's clock, and `ended` by `time.monotonic`."""
+    """The last reply to a call of a route, after this number of `attempts`.
+
+    `sent_at` is when the last attempt was sent, in seconds since the epoch by the API's clock. `ended` is when its
+    reply arrived, by this machine's `time.monotonic`.
+    """
 
     route: str
     reply: Reply
@@ -44,7 +56,11 @@ class CallFailed(Exception):
 
 @dataclass(frozen=True)
 class Caller:
-    """A client of the API at `url`. `pause` waits before a retry, and returns False if there must be none."""
+    """A client of the API at `url`, which sends `token` with each request if it has one.
+
+    `send` makes one HTTP request from a method, a URL, headers and a body. `pause` waits before a retry, and returns
+    False if there must be no further one.
+    """
 
     url: str
     send: Send
@@ -106,5 +122,5 @@ class Caller:
 
 
 def _read_date(reply: Reply) -> float:
-    """Return the server's time, because this machine's may be wrong."""
+    """Return the time in a reply's `Date` header. This machine's clock may be wrong, and is only the fallback."""
     return parsedate_to_datetime(reply.headers["date"]).timestamp() if "date" in reply.headers else time.time()

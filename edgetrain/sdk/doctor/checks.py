@@ -1,6 +1,11 @@
 """The doctor's checks of the API: the routes that the console reads, predictions, and the life of a device.
 
 Each check returns a phrase about what it has found, or raises one of `diagnosis.FAILURES`. `examination.py` runs them.
+
+The *console* is the operators' web app. A `Caller` (`calls.py`) calls a route by its name in `ROUTES`, and raises
+`CallFailed` for any error that is not listed in `expected`. A route's `key` is its method and path, such as
+`GET /models/{task}`. `name` is the random name of one examination. Whatever the checks create has that name, so that it
+can be deleted afterwards.
 """
 
 import base64
@@ -25,14 +30,18 @@ from edgetrain.server.api.refusals import NOT_FOUND, status_of
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.routes.base import CHANGES_NOTHING, ApiRoute
 
-#: Routes that change nothing, but need more than a path. A browser's poll has the same function as the device's.
+#: Routes that change nothing, but need more than a path. `predict` and `detect` check the first two. `GetNextTask` is a
+#: browser's request for work. It has the same Lambda function as a device's request, which `DeviceChecks` makes.
 CHECKED_SEPARATELY: Final = ("MakePredictions", "DetectObjects", "GetNextTask")
 # Route -> the body of its request, for the reading routes that need one.
 BODIES: Final = {"PlanRun": {"task": SAMPLE_TASK, "rounds": 1}}
 
 
 def list_reading_routes(routes: Mapping[str, ApiRoute] = ROUTES) -> list[str]:
-    """Return the names of the routes with which people read or compute something."""
+    """Return the names of the routes with which people read or compute something. `ConsoleChecks.read` calls each.
+
+    These are the GET routes, and the others whose declaration says that they change nothing.
+    """
     return [
         name
         for name, route in routes.items()
@@ -51,7 +60,10 @@ def make_image() -> bytes:
 
 @dataclass
 class ConsoleChecks:
-    """Calls the routes that the console uses. `name` is the check's name, which no task, run or other item has."""
+    """Calls the routes that the console uses. `image` is a PNG file for the models that take images.
+
+    No task, run or other item is called `name`, so it also serves as the id of an item that does not exist.
+    """
 
     caller: Caller
     name: str
@@ -62,13 +74,13 @@ class ConsoleChecks:
     images: list[str] | None = field(default_factory=list)
 
     def list_items(self, route: str, items: str) -> tuple[Any, ...]:
-        """Return the items that a route has listed; none if it has failed."""
+        """Return the field `items` of the body that a route has returned earlier, or () if it has not succeeded."""
         return getattr(self.bodies[route], items) if route in self.bodies else ()
 
     def read(self, name: str) -> str:
-        """Call a reading route.
+        """Call the reading route with this name. Its path names a real run or model, if an earlier call has listed one.
 
-        If there is no item for its path, the route has to look for one and answer that it is missing.
+        Otherwise it names an item that does not exist, and the route passes the check by answering 404.
         """
         route = ROUTES[name]
         # A placeholder for which no real item was listed gets the check's name, which no item has.
@@ -90,6 +102,7 @@ class ConsoleChecks:
         return self._download(answer) if name == "DownloadModel" else "answers"
 
     def _download(self, answer: Answer) -> str:
+        """Download one of the files that `DownloadModel` has listed, and compare its checksum."""
         # The smallest file is enough to show that a download's URL works.
         file = min(answer.body.files, key=lambda file: file.size)
         reply = self.caller.send("GET", file.url, {}, None)
@@ -101,6 +114,7 @@ class ConsoleChecks:
 
     def predict(self, task: str) -> str:
         """Ask for a prediction of a made-up input. Without a live version, the endpoint's container has to say so."""
+        # `served` describes the input that the live version takes. It is None if the task has no live version.
         served = self.caller.call("GetServedTask", {"task": task}, expected=["task_not_found"]).body
         if served is None or served.takes == "pictures":
             instance = {"data": base64.b64encode(self.image).decode()}
@@ -138,6 +152,11 @@ class DeviceChecks:
     """
 
     def __init__(self, operator: Caller, api_url: str, name: str, key: PrivateKey) -> None:
+        """Prepare a device with this `name` and private `key`.
+
+        `operator` has an operator's token, with which it invites and revokes the device. The device itself calls
+        `api_url`.
+        """
         self._operator = operator
         self._anonymous = replace(operator, url=api_url, token=None)
         self._name = name
@@ -149,7 +168,7 @@ class DeviceChecks:
 
     def _enrol(self) -> str:
         code = self._operator.call("InviteDevice", body={"name": self._name}).body.code
-        # Only the code's secret part is sent. Its other part is a fingerprint for the device.
+        # Only the code's secret part is sent. With the other part, a real device checks the deployment's signing key.
         request = {"code": secret_of(code), "public_key": public_pem(self._key.public_key())}
         self._enrolment = self._anonymous.call("EnrolDevice", body=request)
         return "it gets a code and enrols"
@@ -169,7 +188,10 @@ class DeviceChecks:
         return "it is revoked, and then refused"
 
     def _sign_in(self) -> Caller:
-        """Return the device with a new token, for which API Gateway has cached no decision."""
+        """Return a caller with a new token of the device.
+
+        API Gateway caches its decision for each token, so an old one might still be accepted after the revocation.
+        """
         enrolled = self._enrolment.body
         # The token is dated by the API's clock, because this machine's may be wrong.
         token = new_token(self._key, enrolled.device, enrolled.audience, self._enrolment.sent_at, "read")

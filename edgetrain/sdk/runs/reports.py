@@ -1,4 +1,9 @@
-"""Writes reports of runs and central trainings of a deployed federation."""
+"""Make the HTML reports of a deployment's runs and central trainings, for the Python API (`methods.py`, `public.py`).
+
+This module only reads the *facts*, which are everything that a report shows, and passes them to `server/reports/`. The
+`write_` functions return the page as text, and save no file. A `Federation` has the deployment's stores: `data` and
+`runs` are DataBucket and RunsBucket, and `executions` is Step Functions.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -22,7 +27,7 @@ def run_facts(federation: Federation, run_id: str) -> RunFacts:
     """Read the data for a run's report. The run may be stopped or still running.
 
     Raises:
-        RunNotFound: a run does not exist.
+        RunNotFound: the run does not exist.
     """
     return read_current_facts(federation, read_run_state(federation, run_id))
 
@@ -39,16 +44,19 @@ def write_page(federation: Federation, run_ids: Sequence[str]) -> str:
     if len(run_ids) > MAX_RUNS:
         raise UsageError(f"{len(run_ids)} runs are too many for one report: expected at most {MAX_RUNS}")
     facts = [run_facts(federation, run_id) for run_id in run_ids]
+    # `images_of` reads the inputs of the examples that the model did worst on, which a single run's report shows.
     return report(facts[0], images_of(federation.data, facts[0])) if len(facts) == 1 else comparison(facts)
 
 
 def is_training(federation: Federation, name: str) -> bool:
-    """Return True for the id of a central training."""
+    """Return whether `name` is the id of a central training, which has its record in RunsBucket."""
     return is_id(name) and federation.runs.find(keys.training_file(name, keys.TRAINING_FILE)) is not None
 
 
 def write_training_page(federation: Federation, jobs: Jobs, training_id: str) -> str:
     """Return the HTML report of a central training, which may be stopped or still running.
+
+    `jobs` reads the state of its job from SageMaker.
 
     Raises:
         ObjectNotFound: the training does not exist.

@@ -5,6 +5,11 @@ model trained alone (`models/personal/step.py`). Devices and sites do this thems
 machine does it when their model is asked for (ADR 72).
 
 The step is deterministic, so no bucket stores its result, and an erasure has nothing further to delete.
+
+A simulation creates a `LocalStep` when it ends (`outcome.py`). For a deployment's run, `sdk/runs/personal_models.py`
+calls `open_local_step`. The *shared model* is the run's result, and `shared` its weights. The *index* describes the
+run's data set. Its *members* are the clients with training examples. A *test client* has only test examples, and has
+taken no part in the run.
 """
 
 from collections.abc import Callable
@@ -32,7 +37,7 @@ from edgetrain.server.validation.personal import choose_personal_settings
 
 
 class Chosen(NamedTuple):
-    """What a client keeps, and a sentence about it."""
+    """Which of the candidate models a client keeps, and a sentence for the user that says why."""
 
     choice: Choice
     sentence: str
@@ -41,7 +46,8 @@ class Chosen(NamedTuple):
 class LocalStep:
     """Makes the personal models for one version. Each is made once, and kept in a temporary folder.
 
-    `records` is a simulation's folder with the `stores`, which has to exist as long as this object.
+    `load_program` loads the run's training program, and is called only when the first model is made. `records` is the
+    temporary folder that contains a simulation's `stores`. It is only held, so that it exists as long as this object.
     """
 
     def __init__(
@@ -54,12 +60,14 @@ class LocalStep:
         self._stores = stores
         self._load_program = load_program
         self._records = records
-        # Training alone never begins with a base version, which other clients have trained, and which may be pruned.
+        # Without a base version, the run's first weights are the task's initial ones. The model that a client
+        # trains alone must start from those: other clients have trained a base version, and it may have been deleted.
         self._run = run.model_copy(update={"input": run.input.model_copy(update={"base_version": None})})
         self._index = read_index_of(stores.data, run)
         self._members = {member.client: member for member in self._index.clients}
         self._tests = {test.client: test for test in self._index.client_tests}
         self._folder = TemporaryFolder()
+        #: By client, for the personal models that were made so far.
         self.chosen: dict[str, Chosen] = {}
 
     @property
@@ -69,6 +77,7 @@ class LocalStep:
 
     @cached_property
     def _side(self) -> SideRuns:
+        """Return the reader of the clients' examples, which also has the program and the first weights."""
         return SideRuns(self._stores, self._run, self._load_program())
 
     def read_weights(self, client: str, shared: Tensors) -> Tensors:
@@ -87,6 +96,7 @@ class LocalStep:
         self._require_examples(client)
         side = self._side
         has_taken_part = client in self._members
+        # A member trains on its training examples, and has its test examples as `held_out`, if there are any.
         training = side.read(self._members[client] if has_taken_part else self._tests[client])
         held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
         # If clients keep their own moving means and variances, the shared model first gets those of this client.
@@ -110,6 +120,7 @@ class LocalStep:
         return personal
 
     def _require_examples(self, client: str) -> None:
+        """Raise `DataNotFound` if the client's examples no longer exist. Its model must then not be returned either."""
         if client in self._index.erased:
             raise DataNotFound(f"client {client!r} was erased, and its personal model with it")
         member = self._members.get(client) or self._tests[client]

@@ -4,6 +4,14 @@ A run with privacy for clients has two epsilons, for two audiences. The first ho
 clients were drawn. That is every caller of the API, who may see a round's metrics and its privacy loss. The second also
 holds for those who know it. They are the readers of a report, who may also see who was drawn, and the work and time
 that follow from it.
+
+A client is *drawn* if it is selected for a round. Whether it then sent an update stays hidden from both audiences. A
+`RoundSummary` is a round's results. `RoundFacts` adds its work and costs, and `RunFacts` is everything that a report
+shows. A `DataIndex` describes the run's data set.
+
+There are two kinds of privacy. "Private" here means the setting `privacy`, which protects whole clients.
+`example_privacy` (DP-SGD) protects single examples, and hides less (`_without_checksums`). `is_protected` covers both.
+Runs with neither pass unchanged.
 """
 
 from dataclasses import replace
@@ -17,8 +25,10 @@ from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts
 from edgetrain.server.history.rounds import RoundSummary
 
+#: The placeholder for a hidden id or key.
 LEFT_OUT: Final = "left-out"
-#: Entries of a data set's source that are options of its import. The others are checksums and names of files.
+#: The entries of `DataIndex.source` that may be shown, because they are options of the import. The others are checksums
+#: and names of files.
 OPTIONS: Final = frozenset(
     {"kind", "split", "clients", "alpha", "seed", "writers", "scenes", "dataset", "hold_out", "client_column"}
     | {"options"}
@@ -31,6 +41,7 @@ def expected_updates(run: RunRecord) -> dict[ClientKind, int]:
     In a private round they replace all counts of clients and updates.
     """
     run_input = run.input
+    # `devices` is the number of remote clients. In a run with sites, they are the sites.
     expected: dict[ClientKind, int] = {
         "lambda": run_input.functions,
         "site" if run_input.sites else "device": run_input.devices,
@@ -97,9 +108,12 @@ def redact_run(facts: RunFacts) -> RunFacts:
         record=redact_record(facts.record),
         data=_redact_index(facts.data),
         rounds=tuple(redact_round(facts.record, round_) for round_ in facts.rounds),
+        # The round in progress would show which clients have sent their updates so far.
         open_round=None,
         participation={client: Participation(drawn=taken.drawn) for client, taken in facts.participation.items()},
+        # This is the checksum of the last round's `closed.json`, which lists the updates.
         head_sha256=None,
+        # These are the conditions under which the epsilon holds, which the report has to state.
         conditions=list_run_conditions(facts.record, model, facts.data),
     )
 
@@ -120,14 +134,15 @@ def redact_record(run: RunRecord) -> RunRecord:
 
 
 def _is_private(run: RunRecord, summary: RoundSummary) -> bool:
+    """Return whether a round has privacy for whole clients, by the run's input or by the round's own epsilon."""
     return run.input.privacy is not None or summary.is_private
 
 
 def _without_checksums(facts: RunFacts) -> RunFacts:
     """Return the facts of a run with `example_privacy`, without anything that depends on a single example.
 
-    The numbers of examples are public in such a run. A checksum of the data is not: it would confirm a guess about
-    them.
+    The clients' numbers of examples are public in such a run. A checksum of the data is not: it would confirm a guess
+    about an example.
     """
     source = {name: value for name, value in facts.data.source.items() if name in OPTIONS}
     return replace(

@@ -3,6 +3,11 @@
 A report is one HTML file without scripts, so its charts are built here from elements. Positions are in the units of a
 `WIDTH` by `HEIGHT` view box, whose y grows downwards. Lines differ by dashes and marks, so that they can be told apart
 without colour, and each chart has a description in words for screen readers.
+
+The sections of a report build a `Chart` and call `draw`. `bars.py` reuses the axes and `figure` for bar charts.
+`element(tag, *children, **attributes)` builds an element as `Markup`, and turns `class_` into `class` and `text_anchor`
+into `text-anchor`. The *key* is a chart's legend, and a *tick* is a labelled value on an axis. The parameters `x` and
+`y` are mostly `Scale`s.
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,7 +23,7 @@ Point = tuple[float, float]
 Item = TypeVar("Item")
 WIDTH = 340
 HEIGHT = 220
-#: The margins. Those at the sides grow with the numbers on the axes.
+#: The margins around the grid. Those at the sides are minimums, and grow with the numbers on the axes.
 LEFT = 46
 RIGHT = 12
 TOP = 12
@@ -30,6 +35,7 @@ DIGIT_WIDTH = 8.3
 MAX_POINTS: Final = 400
 #: Dashes of the lines by their position in a chart. The style sheet sets the colours (`line-0`, ...).
 DASHES: Final = (None, "6 3", "2 2.5", "9 3 2 3", "1 3", "12 4", "4 2 1 2 1 2", "7 2 2 2")
+#: The shapes of the marks on the lines, in the same order.
 MARKS: Final = ("circle", "square", "triangle", "diamond", "cross", "plus", "circle", "square")
 
 
@@ -51,7 +57,10 @@ class Band:
 
 @dataclass(frozen=True, kw_only=True)
 class Chart:
-    """A line chart. `title` names it, `description` says in words what it shows. `percent`: 1 is shown as 100 %."""
+    """A line chart. `title` names it, `description` says in words what it shows.
+
+    With `percent`, the value 1 is shown as 100 %. With `from_zero`, the y axis includes 0.
+    """
 
     title: str
     description: str
@@ -72,6 +81,7 @@ class Scale:
     stop: float
 
     def at(self, value: float) -> float:
+        """Return a value's position, rounded to one decimal."""
         return round(self.start + (value - self.low) / (self.high - self.low) * (self.stop - self.start), 1)
 
 
@@ -81,7 +91,7 @@ def draw(chart: Chart, identity: str) -> Markup:
     if not ys:
         return element("p", "There are no data yet.", class_="note")
     is_constant_share = chart.percent and min(ys) == max(ys)
-    # Values that are added here only widen the axis.
+    # Values that are added here only widen the axis. A constant percentage is shown on the whole range up to 100 %.
     if is_constant_share:
         ys += [0.0, 1.0]
     elif chart.from_zero:
@@ -91,6 +101,7 @@ def draw(chart: Chart, identity: str) -> Markup:
     labels = label_ticks(y_ticks, percent=chart.percent)
     # The last number of the x axis is centred on its tick, so half of it needs room to the right.
     right = max(RIGHT, ceil(DIGIT_WIDTH * len(f"{x_ticks[-1]:.0f}") / 2))
+    # The x axis spans at least 1, so that a single point causes no division by zero.
     x = Scale(min(xs), max(max(xs), min(xs) + 1), measure_margin(labels), WIDTH - right)
     y = Scale(y_ticks[0], y_ticks[-1], HEIGHT - BOTTOM, TOP)
     parts = [
@@ -159,6 +170,7 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
     elif high - low < 1e-6 * size:  # constant, but for the rounding of a float32
         low = low - 0.05 * size
         high = high + 0.05 * size
+    # The step is the smallest of 1, 2, 2.5, 5 or 10 times a power of ten that is at least the even spacing `rough`.
     rough = (high - low) / (wanted - 1)
     power = 10.0 ** floor(log10(rough))
     step = next(factor * power for factor in (1, 2, 2.5, 5, 10) if factor * power >= rough * 0.999)
@@ -176,6 +188,8 @@ def label_ticks(marks: Sequence[float], *, percent: bool = False) -> dict[float,
     """
     values = [Decimal(f"{mark:.12g}") * (100 if percent else 1) for mark in marks]
     largest = max(abs(value) for value in values)
+    # From `MIN_PLAIN` to `MAX_PLAIN`, a number is short enough without an exponent. The other ticks are smaller than
+    # the largest, so that one needs ten times the minimum. `adjusted` is the exponent of its first digit.
     exponent = 0 if 10 * MIN_PLAIN <= float(largest) <= MAX_PLAIN else largest.adjusted()
     values = [value.scaleb(-exponent).normalize() for value in values]
     decimals = max(len(f"{value:f}".partition(".")[2]) for value in values)
@@ -193,7 +207,7 @@ def measure_margin(labels: Mapping[float, str]) -> int:
 
 
 def thinned(items: Sequence[Item], most: int = MAX_POINTS) -> list[Item]:
-    """Return at most about `most` items, including the first and the last."""
+    """Return every n-th item, and the last. n is the smallest number that leaves at most `most` items plus that one."""
     every = max(1, -(-len(items) // most))
     kept = list(items[::every])
     return kept if (len(items) - 1) % every == 0 else [*kept, items[-1]]
@@ -209,7 +223,7 @@ def _extent(chart: Chart) -> tuple[list[float], list[float]]:
 
 
 def _whole_ticks(low: float, high: float) -> list[float]:
-    """Return whole numbers within the axis, because rounds are counted."""
+    """Return the ticks of the x axis. They are whole numbers, because that axis counts something, such as rounds."""
     step = max(1, round(ticks(low, high)[1] - ticks(low, high)[0]))
     # The range begins at `low`, rounded up to a multiple of the step.
     inner = [float(value) for value in range(-(-int(low) // step) * step, int(high) + 1, step)]
@@ -217,6 +231,7 @@ def _whole_ticks(low: float, high: float) -> list[float]:
 
 
 def _axes(chart: Chart, x: Scale, y: Scale, x_ticks: Sequence[float], labels: Mapping[float, str]) -> Markup:
+    """Draw the grid, the numbers on both axes, and the title of the x axis."""
     below = [
         element("text", f"{value:.0f}", x=x.at(value), y=HEIGHT - BOTTOM + 15, text_anchor="middle")
         for value in x_ticks
@@ -226,9 +241,9 @@ def _axes(chart: Chart, x: Scale, y: Scale, x_ticks: Sequence[float], labels: Ma
 
 
 def value_axis(x: Scale, y: Scale, labels: Mapping[float, str], x_title: str) -> Markup:
-    """Draw the grid with its numbers, and the title of the other axis.
+    """Draw the horizontal grid lines with their numbers, and the title of the x axis.
 
-    Screen readers get the chart's description instead.
+    They are hidden from screen readers, which get the chart's description instead.
     """
     rows = [
         element(
@@ -243,6 +258,7 @@ def value_axis(x: Scale, y: Scale, labels: Mapping[float, str], x_title: str) ->
 
 
 def _line(index: int, line: Line, x: Scale, y: Scale) -> Markup:
+    """Draw the chart's line with this `index`, which chooses its style. Points that are not finite are skipped."""
     places = [(x.at(a), y.at(b)) for a, b in thinned(line.points) if isfinite(b)]
     # A long line gets about six marks, and one at its end.
     every = max(1, len(places) // 6)
@@ -260,6 +276,7 @@ def _dash(index: int) -> str | None:
 
 
 def _mark(index: int, x: float, y: float) -> Markup:
+    """Draw the mark of the line with this `index`, centred at the position (x, y)."""
     match MARKS[index % len(MARKS)]:
         case "circle":
             return element("circle", cx=x, cy=y, r=3)
@@ -291,5 +308,6 @@ def _key(chart: Chart) -> list[Markup]:
 
 
 def _sample(index: int) -> Markup:
+    """Draw a short piece of a line with its mark, for the key."""
     path = element("path", d="M1 7H33", stroke_dasharray=_dash(index))
     return element("g", path, _mark(index, 17, 7), class_=_class(index))

@@ -1,6 +1,11 @@
 """Give the owner of an e-mail address an account with the operator role, when a deployment is set up.
 
-Cognito mails the first password, so that no log or output has it.
+Both the stack's custom resource (`deployment/handlers/setup_resources.py`) and `edgetrain setup` (`sdk/cloud/setup.py`)
+use it, so the same address may be invited many times. Cognito mails the first password, so that no log or output has
+it.
+
+An *account* here is a user in the deployment's Cognito user pool, and the role is membership in its group `OPERATORS`.
+`idp` is boto3's client for Cognito.
 """
 
 import hashlib
@@ -19,7 +24,7 @@ if TYPE_CHECKING:
     from mypy_boto3_cognito_idp import CognitoIdentityProviderClient
     from mypy_boto3_cognito_idp.type_defs import AttributeTypeTypeDef, UserTypeTypeDef
 
-#: Leaves room for a suffix within the 64 characters of a name.
+#: The longest user name that is taken from an address. It leaves room for a suffix within the 64 characters of a name.
 MAX_NAME_CHARACTERS: Final = 50
 #: The status of a person who has not signed in yet.
 INVITED: Final = "FORCE_CHANGE_PASSWORD"
@@ -40,13 +45,14 @@ class OperatorInvitation:
         self._idp = idp
         self._pool_id = pool_id
         self._address = address.lower()
-        #: Stays true when `send` is repeated after a later request has failed.
+        #: Whether Cognito has mailed a password. It stays true if a later request fails and `send` is repeated.
         self.is_mailed = False
 
     def send(self) -> None:
         """Create the account unless the address has one, and add it to the operators.
 
-        A password stays, except for that of an invitation which has expired unused.
+        An existing account keeps its password. Only an invitation that has expired unused is mailed again, with a new
+        temporary password.
 
         Raises:
             UserExists: other accounts have all names that the address could get.
@@ -65,7 +71,7 @@ class OperatorInvitation:
         self._idp.admin_add_user_to_group(UserPoolId=self._pool_id, Username=name, GroupName=OPERATORS)
 
     def _find_person(self) -> "UserTypeTypeDef | None":
-        """Return the account with this address. Only a verified address shows whose it is."""
+        """Return the account that has this address, or None. An unverified address proves nothing, and is ignored."""
         pages = self._idp.get_paginator("list_users").paginate(
             UserPoolId=self._pool_id, Filter=f'email = "{self._address}"'
         )
@@ -73,6 +79,7 @@ class OperatorInvitation:
         return next((person for person in people if self._is_owner(person.get("Attributes", []))), None)
 
     def _is_owner(self, attributes: "list[AttributeTypeTypeDef]") -> bool:
+        """Return whether an account with these attributes has the invited address, and the address is verified."""
         values = {attribute["Name"]: attribute.get("Value", "").lower() for attribute in attributes}
         return values.get("email") == self._address and values.get("email_verified") == "true"
 
@@ -103,7 +110,8 @@ class OperatorInvitation:
         except ClientError as error:
             if code_of(error) != "UsernameExistsException":
                 raise
-            # The list of users is eventually consistent, so this may be the account of a moment ago.
+            # The list of users is eventually consistent, so `_find_person` may have missed an account that an earlier
+            # attempt has just created for this address.
             return self._is_owner(self._idp.admin_get_user(UserPoolId=self._pool_id, Username=name)["UserAttributes"])
         self.is_mailed = True
         return True
@@ -112,6 +120,7 @@ class OperatorInvitation:
 def list_names(address: str) -> tuple[str, str]:
     """Return the two user names that an address can get, the preferred one first.
 
+    The first is the part before the `@`, and the second adds a hash of the whole address, in case the first is taken.
     The name cannot be the address itself, because the user pool uses addresses as aliases.
     """
     name = re.sub(r"[^a-z0-9._-]", "-", address.partition("@")[0]).lstrip("._-")[:MAX_NAME_CHARACTERS] or "operator"

@@ -2,6 +2,9 @@
 
 The *record* (`run.json` in RunsBucket) has what was decided at the run's start. The *row* in the state table has its
 progress and status. `edgetrain.server.history` reads its rounds.
+
+An *execution* of the state machine in Step Functions drives a run, and a resumed run gets a new one. The arguments
+`runs` and `data` are RunsBucket and DataBucket.
 """
 
 import time
@@ -53,11 +56,12 @@ def settled(
     row: RunRow,
     clock: Callable[[], float] = time.time,
 ) -> RunState:
-    """Return the state of a run.
+    """Return a run's true status, which its row may not show.
 
-    An aborted or timed-out execution cannot update the run's row. If the row says RUNNING,
-    look at the execution (`describe`, see `Executions`), and if that has ended read the row again:
-    it may have recorded its end, or another may have resumed the run.
+    An aborted or timed-out execution cannot update the run's row. So if the row says RUNNING, the execution is looked
+    up: `describe` returns it by its ARN, or None. If it has ended, the row is read again, because the execution may
+    have recorded its end meanwhile, or another may have resumed the run. Only if neither has happened does the
+    execution's status count.
     """
     while row.status == "RUNNING":
         execution = describe(row.execution_arn) or assume_execution(row, clock())
@@ -71,9 +75,14 @@ def settled(
 
 
 def read_round_choice(runs: ObjectStore, run: RunRecord, row: RunRow) -> RoundChoice | None:
-    """Return how a run that has ended has chosen its round, or None if it publishes the last one."""
+    """Return which round of an ended run was its best, and why. Return None if the run publishes its last round.
+
+    Only a run with `keep` set to `best` chooses. With `patience`, it also stops after that many rounds without
+    improvement, which the result then records.
+    """
     if run.input.keep != "best":
         return None
+    # Each round's evaluation names the best round so far, so the last one has the final choice.
     best = read_record(runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound).best
     if best is None:
         return None
@@ -109,7 +118,10 @@ def not_found(run_id: str) -> RunNotFound:
 
 
 def refuse_deleted_run(row: RunRow | None, action: str, error: type[PermanentError] = InvalidRunInput) -> None:
-    """Raise `error` if only a run's records are left. `action` is a participle, such as "resumed"."""
+    """Raise `error` if the run was deleted, so that only its records are left.
+
+    `action` completes the message "it cannot be ...", such as "resumed". A missing row passes.
+    """
     if row is not None and row.deleted_at is not None:
         raise error(
             f"run {row.run_id!r} was deleted on {row.deleted_at[:10]}, so it cannot be {action}: "
@@ -123,16 +135,17 @@ def read_run_record(runs: ObjectStore, run_id: str) -> RunRecord:
 
 
 def read_index_of(data: ObjectStore, run: RunRecord) -> DataIndex:
-    """Read the index of a run's data. That of a run whose data are all at sites is empty."""
+    """Read the index of a run's data set, which lists its clients. If all data are at sites, the index is empty."""
     if run.dataset_id == AT_SITES:
         return DataIndex.without_data(run.task)
     return read_record(data, run.index_key, DataIndex)
 
 
 def last_updates(runs: ObjectStore, run: RunRecord, round_number: int) -> dict[str, CountedUpdate]:
-    """Return each client's last counted update after a round.
+    """Return, by client, the last of its updates that has counted, up to and including this round.
 
-    There are none before the first, or if clients keep no state.
+    Some strategies keep a state for each client between rounds, and that update identifies the state to continue from.
+    The result is empty for round 0, which is before the first, and if clients keep no state.
     """
     if not round_number or not run.client.has_state:
         return {}
@@ -140,6 +153,9 @@ def last_updates(runs: ObjectStore, run: RunRecord, round_number: int) -> dict[s
 
 
 def list_measuring_devices(runs: ObjectStore, run_id: str) -> tuple[str, ...]:
-    """Return the devices that have measured in a run without rounds; none before its end."""
+    """Return the devices that have measured the model in a run that only evaluates; none before that run has ended.
+
+    The setting `same_devices_as` uses this, so that two versions are measured on the same devices.
+    """
     reported = find_record(runs, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)
     return () if reported is None else reported.devices

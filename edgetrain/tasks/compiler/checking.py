@@ -5,6 +5,13 @@ and compares the outputs, the loss and the change of each weight. The two never 
 constants below say what counts as rounding. If they differ by more, the error names the likely cause in the user's
 model.
 
+`building.py` calls it. `reference.model` is the user's model. `reference.adapted` is the form of it from which the
+program was built: it returns logits, and so lacks the model's *ending*, a final softmax or sigmoid.
+`reference.compiled` is the loss from the user's `model.compile`, if the task learns with that. A *step* is one step of
+SGD with the learning rate 1, so the *decrease* of a weight equals its gradient. *Factors* are the weights of the labels
+in the loss. A *plan* describes the model for the engine in C. `ProgramInvalid` blames the conversion, and `TaskInvalid`
+the user's model.
+
 Importing this module imports TensorFlow.
 """
 
@@ -33,25 +40,28 @@ from edgetrain.tasks.compiler.reference import METHODS, KerasStep, Reference
 from edgetrain.tasks.compiler.variables import program_weights
 
 Arrays = Mapping[str, Array]
-#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0.
-#: In a step, FLOOR also grows with the whole step: a gradient whose terms cancel,
-#: such as that of a bias before a batch normalisation, is only rounding.
+#: A tensor may differ from Keras's by TOLERANCE times its norm, plus FLOOR for tensors that are nearly 0. A gradient
+#: may also differ by FLOOR times the norm of the whole step. That is for one whose terms cancel, such as that of a bias
+#: before a batch normalisation, which consists only of rounding errors.
 TOLERANCE: Final = 0.005
 FLOOR: Final = 1e-5
-#: A step is measured as a difference of weights, which loses this fraction of their norm.
+#: A gradient is measured as the difference of two float32 weights, whose rounding is this fraction of their norm.
 LOST: Final = 2.0**-22
-#: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs
-#: and weights change in their last digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS).
-#: In a deep network with ReLUs and BatchNormalization, that is some percent.
+#: Some models amplify rounding errors: in a deep network with ReLUs and BatchNormalization, to several percent. So
+#: after a failed comparison, Keras repeats its step with inputs and weights changed by NUDGE, and the program may
+#: differ by TIMES the effect of that. There are up to TRIALS such repeats, each with half of the previous change.
+#: NUDGE is the rounding error of convolutions that are computed by Winograd's method.
 TIMES: Final = 3.0
 NUDGE: Final = 2.0**-16
 TRIALS: Final = 6
-#: Keras's cross-entropies clip less likely labels, and have no gradient for them.
+#: Keras's cross-entropies clip very small probabilities, and then give no gradient. So the check avoids labels to which
+#: the model gives a probability below this.
 UNLIKELY: Final = 1e-4
 SEED: Final = 11
 #: Examples in the batch that is shorter than the program's.
 FEW: Final = 7
-#: With this many tensors, Keras's steps are most of a check's time. They then get only MIN_EXAMPLES to FEW examples.
+#: A model with at least this many weight tensors is *large*: Keras's steps then take most of a check's time, so they
+#: first get only MIN_EXAMPLES to FEW examples.
 MANY: Final = 50
 MIN_EXAMPLES: Final = 4
 
@@ -83,7 +93,8 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
         TaskInvalid: the model does something that programs do not; the message names it.
         ProgramInvalid: the results differ for another reason, such as a conversion that lost weights.
     """
-    spec = spec.model_copy(update={"class_weight": None})  # hosts turn it into weights of examples
+    # The code that runs a program turns `class_weight` into factors. The check passes random factors of its own.
+    spec = spec.model_copy(update={"class_weight": None})
     # `dict.fromkeys` drops the second name if it is LiteRT too, as it is without a plan.
     engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
     rng = np.random.default_rng(SEED)
@@ -164,6 +175,7 @@ def _check_answers(
     labels = examples.labels[rows]
     for engine in engines:
         logits = engine.infer(weights, examples.x[rows])
+        # The program returns logits, so the model's ending is applied before the comparison.
         answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
         compare("infer of the program", {"the output": answers}, {"the output": wanted})
     # The task's own metrics are computed by Keras and by the program from the same logits, those of the last engine.
@@ -195,6 +207,7 @@ def _check_steps(
     for rows, engine in product(batches, engines):
         # The program multiplies its gradients by `gradient_scale`, so this learning rate equals Keras's 1.
         planned = [(rows, 1 / spec.gradient_scale)]
+        # `planned` is one step, as its rows and its learning rate. `draws` supplies the numbers for random layers.
         outcome = engine.train_on(weights, x, y, ClientSettings(), planned, draws=cast("Any", _Constant()))
         decreases = {name: weights[name] - outcome.weights[name] for name in weights}
         _compare_steps(decreases, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
@@ -231,9 +244,10 @@ def _compare_steps(
 def _likely_step(
     reference: Reference, spec: TaskSpec, x: Array, labels: Array, factors: Array | None
 ) -> tuple[Array, KerasStep]:
-    """Return labels that the model can learn from, and Keras's step for them.
+    """Return labels for which Keras's loss has a gradient, and Keras's step for them.
 
-    Numbers that may be the probabilities of an output's classes are scaled to the sum 1.
+    The random labels are adjusted in two cases. Numbers that the user's loss may take for the probabilities of an
+    output's classes are scaled to the sum 1. And labels that the model considers impossible are replaced.
     """
     if spec.kind == "regression" and spec.heads:  # their classes are one-hot already
         return labels, reference.step(x, labels, factors)
@@ -242,6 +256,7 @@ def _likely_step(
         labels = np.hstack([part / part.sum(1, keepdims=True) if part.shape[1] > 1 else part for part in parts])
         return labels, reference.step(x, labels, factors)
     step = reference.step(x, labels, factors)
+    # Without a final softmax or sigmoid, there are no probabilities that Keras could clip.
     if reference.loss.ending is None:
         return labels, step
     likely = _replace_unlikely_labels(
@@ -278,6 +293,8 @@ def _find_suspect(reference: Reference, *methods: str, is_short: bool = False) -
             error.
     """
     model = reference.model
+    # The suspects are tried in order: methods that the user has overridden, layers that add a loss, the compiled loss,
+    # and an incomplete copy of the model.
     if overridden := reference.overridden(*methods):
         return (
             f"class {type(model).__name__} has its own {' and '.join(overridden)}, which clients cannot run, and its "
@@ -313,7 +330,8 @@ def _find_suspect(reference: Reference, *methods: str, is_short: bool = False) -
 def _blaming(reference: Reference, suspect: str | None, may_raise: bool) -> Iterator[None]:
     """Turn a failed comparison, or an error of Keras, into a `TaskInvalid` that names the result of `_find_suspect`.
 
-    Without a suspect, `ProgramInvalid` passes unchanged.
+    Without a suspect, `ProgramInvalid` passes unchanged. An error of Keras is blamed on the suspect only with
+    `may_raise`.
     """
     try:
         yield
@@ -338,5 +356,6 @@ class _Constant:
 
 
 def _norm(values: Array) -> float:
+    """Return the Euclidean norm of all numbers, computed in float64."""
     flat = np.ravel(values)
     return float(np.sqrt(np.einsum("i,i", flat, flat, dtype=np.float64)))  # BLAS would leave its threads spinning

@@ -9,6 +9,12 @@ Its gradients are derived in one of two ways (ADR 2):
 
 Independently, `planning` may describe the model as a *plan*, with which the engine in C trains it faster than LiteRT.
 
+`preparing.py` completes a task's spec (its `task.json`) from the model, and `building.py` then calls `export_program`.
+A program has no trainable variables of its own: its signatures take the weights as arguments. A model that begins with
+frozen layers is cut in two. The *front* has those layers, with their weights as constants, and its output is the
+*features*. The *head* is the rest, which trains. A program's *id* depends on its bytes, so a change that alters the
+bytes for an existing task makes its stored program outdated.
+
 Importing this module imports TensorFlow.
 """
 
@@ -59,10 +65,10 @@ def seeded(build: Callable[[], Any], seed: int) -> Any:
 
 
 def check_answer(model: Any, spec: TaskSpec) -> None:
-    """Check that the model's output has a logit for each label, or a single one for two classes.
+    """Check that the model's output has a number for each label, or a single logit for two classes.
 
     Raises:
-        LayerNotSupported: it has not.
+        LayerNotSupported: the output has another size or shape.
     """
     wanted = len(spec.labels) + (BOX_NUMBERS if spec.kind == "detection" else 0)
     size = model.output_shape[-1]
@@ -74,6 +80,8 @@ def check_answer(model: Any, spec: TaskSpec) -> None:
         raise LayerNotSupported(
             f"the model's output has size {size}: expected {wanted}, one for each label of the task ({labels}){box}"
         )
+    # The last axis is right. This checks the others, such as the steps of a sequence. A class is one number in `y`, so
+    # the output has one more axis than the labels.
     shape = spec.y[0].shape if spec.kind in ("multilabel", "regression") else (*spec.y[0].shape, wanted)
     if spec.kind != "detection" and model.output_shape[1:] != shape:
         advice = '; several labels for each step need a final sigmoid, and kind = "regression"'
@@ -102,6 +110,7 @@ def export_program(
         LayerNotSupported: the model has a layer that no program can train; the message names it.
     """
     wanted = only or _list_signatures(spec)
+    # `network` is None if the model has a fast form.
     network = differentiated(model, spec)
     by_name = signatures_of(model, spec, wanted, network=network)
     if front is not None and not only:
@@ -111,13 +120,16 @@ def export_program(
     is_train_derived = network is not None and not only and is_deep(model) and not is_recurrent(model)
     if is_train_derived:
         del by_name[signatures.TRAIN]
-    # A model with a fast form keeps the exact bytes of `TFLiteConverter`, and so its id. Others take the faster way.
+    # For a model with a fast form, `stored_program_of` writes exactly the bytes of `TFLiteConverter`, so that the
+    # program keeps its id. `program_of` converts more quickly, and is used for all others.
     convert = stored_program_of if network is None else program_of
     try:
         program = convert(by_name)
     except ConverterError as error:
+        # `lacking` finds the layer for which LiteRT lacks an operator.
         raise lacking(model, str(error)) from error
     # `constants` counts the frozen numbers, which are stored in the file and may fit into a smaller type.
+    # With `keeps_bytes`, a program that release 0.5 could build is shrunk as it was then, and keeps its id.
     if spec.constants:
         program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front))
     return with_train(program) if is_train_derived else program
@@ -128,6 +140,7 @@ def _list_signatures(spec: TaskSpec) -> list[str]:
     names = [signatures.GRADIENTS, signatures.TRAIN, signatures.INFER]
     if spec.own_metrics:
         names.append(signatures.MEASURE)
+    # Some weights have a Keras constraint, which this signature applies after each step.
     if spec.constrained:
         names.append(signatures.PROJECT)
     # The model masks some of its outputs, such as padded steps. This signature returns which outputs count.
@@ -146,7 +159,8 @@ def export_front(front: Any, spec: TaskSpec) -> bytes:
         program = program_of({signatures.INFER_FEATURES: _features(front, spec)})
     except ConverterError as error:
         raise lacking(front, str(error)) from error
-    # Simulations share rounded features, so these need the operators of the training program.
+    # Simulations share features that are rounded to bytes. The file then has to compute them with the same operators as
+    # the training program, and so is shrunk in the same way.
     return shrink_file(program, keeps_bytes=is_program_of_0_5(spec, front)) if spec.has_rounded_features else program
 
 
@@ -174,7 +188,7 @@ def unplanned_because(model: Any, spec: TaskSpec) -> str | None:
 
 
 def _lowered(model: Any, spec: TaskSpec) -> LoweredNetwork:
-    """Return the fast form of a model.
+    """Return the fast form of a model. `lower` checks its layers, and this adds two conditions on the whole.
 
     Raises:
         NoFastForm: it has none.
@@ -223,14 +237,16 @@ def signatures_of(
         # The order is that of `signatures.step_inputs`. `mask` is 1 for an example and 0 for the batch's padding.
         x, y, mask, learning_rate, *others = arguments[:first_weight]
         weights = arguments[first_weight:]
+        # `factors` are the labels' weights in the loss, and `noise` the random numbers for layers such as Dropout.
         optional = ["factors"] if spec.weighted else []
         if spec.noise:
             optional.append("noise")
         optional_arguments = dict(zip(optional, others, strict=True))
-        # The factor is 1 / variance of the labels, so the model learns as if they were standardised.
+        # `gradient_scale` is 1 / variance of the labels, so the model learns as if they were standardised.
         if spec.label_scale is not None:
             learning_rate = learning_rate * spec.gradient_scale
         loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, **optional_arguments)
+        # These gradients are already multiplied by the learning rate.
         after = [weight - gradient for weight, gradient in zip(weights, gradients, strict=True)]
         return {
             signatures.LOSS: loss,
@@ -281,7 +297,7 @@ def _features(front: Any, spec: TaskSpec) -> Signature:
 
 
 def _measure(model: Any, spec: TaskSpec) -> Signature:
-    """Return the signature of the task's own metrics."""
+    """Return the signature for the metrics that the task defines as functions. Each is a mean over a batch."""
     batch = spec.program_batch
     (y,) = spec.y
     arguments = [

@@ -1,7 +1,12 @@
 """Write TensorFlow's and Keras's formats with a backbone's weights in float16, which holds them exactly.
 
-The files still compute in float32. A model with only the backbones that release 0.5 had is written in float32
-throughout, as that release did.
+A *backbone* is a pretrained network that comes with Edgetrain. To *halve* an array is to store it in float16, which
+makes the files smaller. That happens only if `fits_half` finds the array large and its numbers exact in float16, so
+the files lose nothing, and still compute in float32. Exports (`keras_files.py`), the archives for training jobs
+(`tasks/files/job_archive.py`) and these jobs' outputs (`training_jobs/outputs.py`) use this.
+
+A model without a backbone, or with only those that release 0.5 had, is written in float32 throughout, as that release
+did. `has_backbone_after_0_5` decides that.
 
 Importing this module imports TensorFlow.
 """
@@ -34,7 +39,8 @@ def save_keras_model(model: Any, path: Path) -> None:
 
     with ExitStack() as stack:
         for layer in layers_within(model) if has_backbone_after_0_5(model) else ():
-            # The mark identifies the layers of a pretrained backbone.
+            # The attribute `MARK` identifies the layers of a backbone. Keras saves each layer by calling its
+            # `save_own_variables`, which is replaced on these objects until the file is written.
             if hasattr(layer, MARK):
                 replacement = partial(save_halved, layer.save_own_variables)
                 stack.enter_context(patch.dict(vars(layer), save_own_variables=replacement))
@@ -64,7 +70,10 @@ def export_saved_model(model: Any, folder: Path) -> None:
 
 
 def halve_frozen_graph(model: Any, body: bytes) -> bytes:
-    """Return a model's `frozen_inference_graph.pb`, with casts of float16 constants in place of its large ones."""
+    """Return `body`, the model's `frozen_inference_graph.pb`, with each constant that `fits_half` stored in float16.
+
+    A Cast node restores float32.
+    """
     if not has_backbone_after_0_5(model):
         return body
     graph = tf.compat.v1.GraphDef.FromString(body)
@@ -82,5 +91,6 @@ def halve_frozen_graph(model: Any, body: bytes) -> bytes:
 
 
 def _halve(variable: Any) -> Array:
+    """Return a variable's values, in float16 if they are many and that is exact."""
     values = np.asarray(variable.numpy())
     return values.astype(np.float16) if fits_half(values) else values

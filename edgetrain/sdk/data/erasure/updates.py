@@ -1,4 +1,11 @@
-"""Erases a client's updates and tallies from a run, with the partial sums that contain them."""
+"""Erase a client's updates and tallies from a run, with the partial sums that contain them.
+
+This is one step of erasing a client from a task (`erase.py`). `runs` is always RunsBucket. A *partial sum* is what
+AggregateTile has stored for a tile of a round. A round's models and records stay.
+
+The bucket keeps S3 versions, so each `StoredVersion` of an object is deleted. Before that, a `Deletion` is recorded for
+the round, by which `edgetrain verify` knows why the objects are missing. Every function can be repeated.
+"""
 
 from edgetrain import keys
 from edgetrain.contracts import Deletion, SealedRound
@@ -17,6 +24,7 @@ def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, Roun
     for number, content in content_of(runs, run_id).items():
         client_updates = [version for version in content.updates if keys.sender_of(version.key) == client]
         if client_updates or (number in begun and content.sums):
+            # The sums contain the update only if the round was sealed with it. A refused or late one is in none.
             sealed = find_record(runs, keys.sealed_round(run_id, number), SealedRound)
             is_summed = sealed is not None and any(receipt.client == client for receipt in sealed.accepted)
             by_round[number] = RoundContent(client_updates, content.sums if is_summed else [])
@@ -24,7 +32,7 @@ def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, Roun
 
 
 def _find_parts(runs: ObjectStore, run_id: str, client: str) -> list[StoredVersion]:
-    """Return the parts of uploads that the client has not finished."""
+    """Return the stored parts of the client's unfinished uploads. Devices and sites may upload an update in parts."""
     # The folder of a part is named after its client.
     return [part for part in runs.versions(keys.run_uploads(run_id)) if part.key.split("/")[-2] == client]
 
@@ -35,7 +43,10 @@ def has_updates(runs: ObjectStore, run_id: str, client: str) -> bool:
 
 
 def delete_updates(runs: ObjectStore, run_id: str, client: str, now: float) -> int:
-    """Delete what is left of the client in a run. Returns the number of objects."""
+    """Delete what is left of the client in a run, and return the number of deleted objects.
+
+    `now` is the time for the records of the deletion, in seconds since the epoch.
+    """
     parts = _find_parts(runs, run_id, client)
     runs.delete(parts)
     deleted = len(parts)
@@ -46,6 +57,6 @@ def delete_updates(runs: ObjectStore, run_id: str, client: str, now: float) -> i
 
 
 def list_erased_rounds(runs: ObjectStore, run_id: str, client: str) -> list[int]:
-    """Return the rounds from which the client was erased, by their records."""
+    """Return the numbers of the rounds that have a `Deletion` for this client, whether or not that erasure finished."""
     records = (keys.DELETION.fullmatch(key) for key in runs.keys(keys.deletions_prefix(run_id)))
     return [int(found["round"]) for found in records if found and found["client"] == client]

@@ -5,6 +5,13 @@ code. It may be too large for one request, so each request changes one page, and
 
 Each route raises `RequestRefused` if the caller is not an operator, or if there is no such device or site. Repeating a
 request changes nothing.
+
+`lambdas/api/change_fleet/` calls these routes. The argument `fleet` is not such a group of devices: it is the `Fleet`
+of `members.py`, which has the stores of all devices and sites, and the clock. Its `device_entries` and `site_entries`
+turn rows into the API's descriptions, and `fresh` makes a response that must not be cached. `tickets` has the rows of
+the devices that train. `waiting` can continue a run that waits for a site.
+
+A *suspension* can be lifted. A *revocation* cannot, so its request has to repeat the name in `confirm`.
 """
 
 from edgetrain.contracts import DeviceRow, SiteRow
@@ -104,13 +111,13 @@ def _set_site_suspension(fleet: Fleet, waiting: WaitingTasks, request: Request, 
 
 def _device(fleet: Fleet, request: Request) -> DeviceRow:
     """Return the request's device, after checking that the caller is an operator."""
-    check_operator(request, "fleet")
-    parameters(request)
+    check_operator(request, "fleet")  # a machine user with the scope `fleet` passes, too
+    parameters(request)  # refuses any query parameter
     return fleet.device(request.path["device"])
 
 
 def _read_fleet(request: Request) -> tuple[str, str | None]:
-    """Return the name of a request's fleet, and the id after which it continues."""
+    """Check that the caller is an operator. Return the fleet's name, and the device id after which the page begins."""
     check_operator(request, "fleet")
     name = request.path["fleet"]
     query = read_query(request, FleetChangeQuery)
@@ -120,6 +127,7 @@ def _read_fleet(request: Request) -> tuple[str, str | None]:
 
 
 def _changed(name: str, page: whole_fleets.ChangedPage) -> Response:
+    """Return the response for one page: the number of its devices, and the `next` with which the caller continues."""
     return fresh(FleetChange(fleet=name, devices=len(page.devices), next=page.next))
 
 
@@ -131,15 +139,18 @@ def _site(fleet: Fleet, request: Request) -> SiteRow:
 
 
 def _now(fleet: Fleet) -> str:
+    """Return the time as rows store it: ISO 8601 in UTC, to the second."""
     return utc(fleet.now(), "seconds")
 
 
 def _check_not_revoked(name: str, since: str | None) -> None:
+    """Refuse to change a revoked device or site. `since` is the time at which it was revoked or has left, or None."""
     if since is not None:
         raise RequestRefused(f"the key of {name} was revoked on {since}: it needs a new code", code="revoked")
 
 
 def _check_confirmed(request: Request, name: str) -> None:
+    """Refuse a revocation unless the body's `confirm` repeats the name of the device, fleet or site."""
     confirmation = read_body(request, Confirmation).confirm
     if confirmation != name:
         raise RequestRefused(

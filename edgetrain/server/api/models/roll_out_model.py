@@ -2,6 +2,11 @@
 
 Devices accept only orders that are signed with the publisher's key. Of all functions, only this one and RunSchedules
 may sign with it. A deployment can forbid that too (`-c api_rollouts=no`), and `rollouts` is then None.
+
+An *order* tells a device which version to run, and the *publisher's key* is the deployment's signing key in KMS.
+`Rollouts` (`server/state/fleet/rollouts.py`) does the work, as it does for the commands. These routes, which
+`lambdas/api/roll_out_model/` calls, only check the caller and convert errors into the API's codes. `catalogue` reads
+the published versions, and `fresh` makes a response that must not be cached.
 """
 
 from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
@@ -26,6 +31,7 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     try:
         return fresh(allowed.roll_out(manifest, wanted.percent, plan=wanted.stages, at_least_one=wanted.at_least_one))
     except ModelNotFound as error:
+        # Despite its name, this is the code for any version that devices cannot run.
         raise RequestRefused(str(error), code="not_a_detector") from error
     except DataInvalid as error:
         raise RequestRefused(str(error), code="version_damaged") from error
@@ -41,6 +47,7 @@ def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
     allowed = _allowed(rollouts, request)
     wanted = read_body(request, RollbackRequest)
     try:
+        # `sequence` identifies the roll-out that the caller has seen, so that a later one is not undone by mistake.
         return fresh(allowed.roll_back(checked_task(request.path["task"]), wanted.sequence))
     except RolloutChanged as error:
         raise RequestRefused(str(error), code="rollout_changed") from error
@@ -49,6 +56,11 @@ def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
 
 
 def _allowed(rollouts: Rollouts | None, request: Request) -> Rollouts:
+    """Return `rollouts` if the request may use it, or else raise `RequestRefused`.
+
+    The caller must be an operator, or a machine user with the scope `release`. The request must have no query
+    parameters, and the deployment must let the API sign.
+    """
     check_operator(request, "release")
     parameters(request)
     if rollouts is None:

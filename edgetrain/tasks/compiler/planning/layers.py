@@ -3,6 +3,15 @@
 `LAYERS` has a function for each class of layer, which `walk` calls in place of the layer. It takes the plan
 (`Builder`), the layer, and the arguments of its `call` without `training`, and returns the symbolic result. A setting
 that the engine lacks raises `NoPlan`, and the model then trains in LiteRT.
+
+A *plan* is the model as a list of the engine's operators, its *steps* (`builder.py`). `plan.add(operator, sources,
+weights, **settings)` appends one. A `Tensor` is symbolic, and arithmetic on it, such as `a * b`, adds steps too.
+`shape_of` is the shape of one example, without the batch's axis. `is_batch` is false for a value that is the same for
+all examples, and `plan.repeated` turns such a value into a batch. `expect(layer, name=value)` raises `NoPlan` if the
+layer's attribute has another value. "It" in the messages is the layer.
+
+The engine sees every result as an image [height, width, channels]. A series [time, channels] is an image of height 1,
+and `pointwise` is a Dense layer at each pixel. A *mask* is Keras's: 1 for each time step that is not padding.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -22,7 +31,7 @@ from edgetrain.tasks.keras_internals import USUAL_ATTENTION, get_keras_mask, set
 
 
 def _as_height_width(extents: Sequence[int]) -> tuple[int, ...]:
-    """Return the extents of a series as those of an image."""
+    """Return a kernel's size, strides or dilation as (height, width). A 1D layer's single value gets the height 1."""
     return (1, *extents)[-2:]
 
 
@@ -56,11 +65,13 @@ def _convolution(operator: PlannedOperator, plan: Builder, layer: Any, inputs: T
 
 
 def _separable(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    """Plan a separable convolution: a depthwise one without a bias, followed by a pointwise one."""
     each = _add_convolution(plan, layer, inputs, "depthwise", layer.depthwise_kernel, None)
     return activated(plan, plan.add("pointwise", [each], [layer.pointwise_kernel, layer.bias]), layer.activation)
 
 
 def _dense(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    """Plan a Dense layer. On a series or an image, it applies to the last axis at each position."""
     operator: PlannedOperator = "dense" if len(shape_of(inputs)) == 1 else "pointwise"
     return activated(plan, plan.add(operator, [inputs], [layer.kernel, layer.bias]), layer.activation)
 
@@ -74,6 +85,7 @@ def _pooling(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tenso
 
 
 def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor, mask: Tensor = None) -> Tensor:
+    """Plan a global pooling, which reduces all axes of an example except the channels."""
     pooled = partial(reduced, plan, operator, axis=range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
     if mask is None:
         return pooled(inputs)
@@ -91,6 +103,7 @@ def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | Non
     batch, *extents = noise_shape
     if batch is not None:
         raise NoPlan("its noise_shape has a number for the batch's axis: expected None")
+    # None in `noise_shape` stands for the input's own extent.
     shape = tuple(noise_extent or extent for noise_extent, extent in zip(extents, shape_of(inputs), strict=True))
     # A dropout of ones in the noise's shape gives the factors, which are broadcast along its axes of length 1.
     return combined(plan, "multiply", [inputs, plan.add("dropout", [plan.repeated(1, shape)], rate=layer.rate)])
@@ -99,6 +112,10 @@ def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | Non
 def _normalization(
     plan: Builder, layer: Any, inputs: Tensor, operator: PlannedOperator, *statistics: Any, **settings: Any
 ) -> Tensor:
+    """Plan a normalisation over the channels. `statistics` are the moving mean and variance, if the layer has them.
+
+    `gamma` is the layer's learned scale and `beta` its offset. Either may be absent.
+    """
     expect(layer, renorm=False, rms_scaling=False)
     if np.ravel(layer.axis).tolist() not in ([-1], [len(shape_of(inputs))]):
         raise NoPlan(f"it has axis={layer.axis}: expected the last")
@@ -113,6 +130,10 @@ def _batch_normalization(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Tensor = None, **settings: Any) -> Tensor:
+    """Plan a MultiHeadAttention: three projections, one step for the attention of all heads, and a last projection.
+
+    `settings` are the other arguments of the layer's call, such as its masks.
+    """
     expect(layer, **USUAL_ATTENTION)
     if settings.get("return_attention_scores"):
         raise NoPlan("it is called with return_attention_scores")
@@ -140,6 +161,7 @@ def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Ten
 
 
 def _masks_of_keys(plan: Builder, settings: Mapping[str, Any]) -> list[Tensor]:
+    """Return the masks [batch, keys] in an attention's call. The engine has no mask that differs between queries."""
     masks = [settings[name] for name in ("value_mask", "key_mask") if name in settings]
     if (pairs := settings.get("attention_mask")) is None:
         return masks
@@ -157,6 +179,7 @@ def _embedding(plan: Builder, layer: Any, inputs: Any) -> Tensor:
 
 
 def _rescaled(plan: Builder, x: Tensor, scale: Any, offset: Any) -> Tensor:
+    """Plan x * scale + offset. The engine's own step takes only single numbers, so arrays need two other steps."""
     if np.size(scale) == np.size(offset) == 1:
         return plan.add(
             "rescaling", [x], scale=np.asarray(scale, float).item(), offset=np.asarray(offset, float).item()
@@ -165,6 +188,7 @@ def _rescaled(plan: Builder, x: Tensor, scale: Any, offset: Any) -> Tensor:
 
 
 def _standardised(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    """Plan Keras's Normalization, (x - mean) / deviation, whose statistics are constants."""
     expect(layer, invert=False)
     deviation = np.maximum(np.sqrt(np.asarray(layer.variance)), config.epsilon())
     return combined(plan, "multiply", [combined(plan, "add", [inputs, -np.asarray(layer.mean)]), 1 / deviation])
@@ -189,6 +213,7 @@ def _merged(operator: PlannedOperator, plan: Builder, _: Any, inputs: Sequence[T
 
 
 def _masking(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    """Plan Keras's Masking: a time step whose numbers all equal `mask_value` is masked, and becomes zeros."""
     mask = ops.any(ops.not_equal(inputs, layer.mask_value), -1)
     result = combined(plan, "multiply", [inputs, plan.reshaped(mask, (*shape_of(mask), 1))])
     set_keras_mask(result, mask)
@@ -196,6 +221,7 @@ def _masking(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _time_distributed(plan: Builder, layer: Any, inputs: Tensor, mask: Tensor = None) -> Tensor:  # noqa: ARG001
+    """Plan a TimeDistributed Dense layer. Without the unused parameter `mask`, `walk` would refuse a masked input."""
     if type(layer.layer) is not layers.Dense:
         raise NoPlan(f"its layer is {type(layer.layer).__name__}: expected Dense")
     expect(layer.layer, activity_regularizer=None)
@@ -208,6 +234,7 @@ def _repeated(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _for_1d_and_2d(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
+    """Return the entries of `LAYERS` for the 1D and 2D forms of a layer, such as Conv1D and Conv2D for `Conv`."""
     return {getattr(layers, f"{name}{rank}D"): function for name in names.split() for rank in (1, 2)}
 
 
@@ -251,14 +278,15 @@ LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
     layers.TimeDistributed: _time_distributed,
     layers.RepeatVector: _repeated,
 }
-#: Layers whose `call` only uses operations that have steps.
+#: Keras's layers that need no function here. `walk` runs their own `call`, whose operations add the steps.
 CALLED: Final = (layers.Lambda, layers.ReLU, layers.LeakyReLU, layers.ELU)
 
 
 def differs_in_training(layer: Any) -> bool:
-    """Return whether a layer computes something else in training.
+    """Return whether a layer may compute something else in training than in prediction.
 
-    The engine does so in all of its training passes, and only there.
+    The engine uses the training form of such a layer in all training passes, and never otherwise. So `walk` refuses
+    a model that calls it with a fixed `training`.
     """
     return isinstance(layer, layers.Dropout | layers.BatchNormalization | layers.MultiHeadAttention) or has_dropout(
         layer
