@@ -1,4 +1,13 @@
-"""The commands of `python -m localcloud`."""
+"""The commands of `python -m localcloud`: `up`, `down`, `status` and `env`.
+
+They run any serverless CDK application in the embedded cloud, and `__main__.py` calls `main`. A cloud is a separate
+process (`process.py`), which is identified by its *data directory*, the folder with its state. `process.status` returns
+the `RunningCloud` of such a folder, or None. Without `--detach`, `up` only waits for that process, and stops it on
+Ctrl-C.
+
+Results go to standard output (`_print`), and everything else to standard error (`_note`). The errors take two texts:
+what has happened, and the remedy.
+"""
 
 import argparse
 import os
@@ -63,6 +72,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
+    """Build the parser. Each command stores its function in the option `run`."""
     raw = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(prog="python -m localcloud", description=DESCRIPTION, formatter_class=raw)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
@@ -114,6 +124,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _entry(text: str) -> tuple[str, str]:
+    """Parse the `KEY=VALUE` of `--context`."""
     key, equals, value = text.partition("=")
     if not key or not equals:
         raise argparse.ArgumentTypeError(f"expected KEY=VALUE, not {text!r}")
@@ -141,8 +152,9 @@ def _positive(text: str) -> int:
 
 
 def _up(options: argparse.Namespace) -> None:
+    """Synthesise the application in the current folder and deploy it, into a new cloud or the one that already runs."""
     already_running = process.status(options.data_dir)
-    # Port 0 means any port, so it fits the running cloud, as does the port that ends its endpoint.
+    # A running cloud cannot change its port. `--port` may be absent, 0 for any port, or the one that it has.
     if already_running is not None and options.port not in {None, 0, int(already_running.endpoint.rpartition(":")[2])}:
         raise PortInUse(
             f"the cloud in {options.data_dir} already runs at {already_running.endpoint}",
@@ -188,6 +200,7 @@ def _status(options: argparse.Namespace) -> None:
 
 
 def _env(options: argparse.Namespace) -> None:
+    """Print shell commands, for `eval`, that point AWS clients at the cloud and remove other credentials."""
     for name, value in _environment(_running(options.data_dir)).items():
         _print(f"export {name}={shlex.quote(value)}")
     _print("unset AWS_SESSION_TOKEN AWS_PROFILE")
@@ -197,6 +210,7 @@ def _environment(running: RunningCloud) -> Mapping[str, str]:
     """Return the environment variables with which AWS clients reach a cloud."""
     return {
         "AWS_ENDPOINT_URL": running.endpoint,
+        # AWS clients need some credentials. These are a fixed placeholder, and not a secret.
         "AWS_ACCESS_KEY_ID": KEY,
         "AWS_SECRET_ACCESS_KEY": KEY,
         "AWS_REGION": running.region,
@@ -210,6 +224,7 @@ def _environment(running: RunningCloud) -> Mapping[str, str]:
 
 
 def _running(data_dir: Path) -> RunningCloud:
+    """Return the cloud of a data directory, or raise `CloudNotRunning` with the directories of any others that run."""
     running = process.status(data_dir)
     if running is None:
         others = " and one with ".join(f"--data-dir {shlex.quote(str(other.data_dir))}" for other in running_clouds())
@@ -219,6 +234,7 @@ def _running(data_dir: Path) -> RunningCloud:
 
 
 def _show(application: Application) -> None:
+    """Print the cloud's endpoint, and the outputs of each stack."""
     _print(f"endpoint: {application.cloud.endpoint}")
     for stack, outputs in application.outputs.items():
         _print(f"{stack}:")
@@ -254,6 +270,7 @@ def _signals_interrupt() -> Iterator[None]:
 
 @contextmanager
 def _uninterrupted() -> Iterator[None]:
+    """Ignore Ctrl-C during the block, so that a second one does not break off the cloud's shutdown."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
         yield
@@ -262,6 +279,7 @@ def _uninterrupted() -> Iterator[None]:
 
 
 def _print(line: str) -> None:
+    """Print a line of the result. It is no error if a pipe's reader, such as `head`, has already ended."""
     with suppress(BrokenPipeError):
         sys.stdout.write(f"{line}\n")
 

@@ -1,7 +1,8 @@
 """The HTTP/1.1 server of the embedded cloud: cheroot, with a thread for each current request.
 
-It usually listens on the loopback interface. The private classes adapt cheroot where it loses something that AWS's
-protocols need, such as repeated headers, or where it is slow. `CloudServer` is the interface for other modules.
+It usually listens on the loopback interface. The private classes adapt cheroot, a WSGI server, where it loses something
+that AWS's protocols need, such as repeated headers, or where it is slow. `CloudServer` is the interface for other
+modules. `process.py` creates one for the AWS endpoint, and one for the web site (`web_server`).
 """
 
 import errno
@@ -28,17 +29,20 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-#: More than clients use. Beyond this number, connections are closed and clients retry.
+#: The number of requests that are answered at a time, which is more than clients use. Further ones wait in a queue.
 THREADS: Final = 128
 #: Threads of the web site. Browsers open six connections each.
 WEB_THREADS: Final = 32
 LAST_PORT: Final = 65_535
-#: Maximum number of idle connections.
+#: The most idle connections that are kept open. Beyond this number, a connection is closed after its response.
 IDLE_CONNECTIONS: Final = 1000
+#: The sockets' time-out, after which an idle connection is closed.
 IDLE_SECONDS: Final = 60
 #: Seconds that current requests have to finish when the server stops.
 STOP_SECONDS: Final = 2
+#: The connections that the system queues until the server accepts them.
 BACKLOG: Final = 512
+#: The prefix of the headers with an S3 object's user-defined metadata.
 METADATA: Final = b"x-amz-meta-"
 #: Headers that cannot be lists. If one is repeated, the last value counts.
 SINGLE: Final = frozenset({b"Content-Length", b"Content-Type", b"Host", b"Transfer-Encoding"})
@@ -84,8 +88,9 @@ class _Received(socket.SocketIO):
 
 
 class _Reader(io.BufferedReader):
-    """A connection's input.
-    cheroot's own reader is written in Python, and takes a tenth of the time of a small request.
+    """A connection's input, with the `has_data` and `bytes_read` that cheroot expects.
+
+    It replaces cheroot's own reader, which is written in Python, and takes a tenth of the time of a small request.
     """
 
     def __init__(self, connected: socket.socket, size: int) -> None:
@@ -131,6 +136,7 @@ class _Connection(HTTPConnection):
     RequestHandlerClass = _Request
 
     def __init__(self, server: Any, sock: socket.socket, _makefile: Any = None) -> None:
+        # cheroot calls this to open each direction of the socket. It takes the place of cheroot's own `_makefile`.
         def open_one(connected: socket.socket, mode: str, size: int) -> _Reader | _Writer:
             return _Reader(connected, size) if "r" in mode else _Writer(connected)
 
@@ -173,7 +179,7 @@ class CloudServer:
         self._host = host
         self._server: Any = _Server(
             (host, port),
-            None,
+            None,  # the application, which `start` sets
             numthreads=threads,
             server_name="localcloud",
             request_queue_size=BACKLOG,
@@ -209,18 +215,22 @@ class CloudServer:
         return f"{'http' if self._server.ssl_adapter is None else 'https'}://{self._host}:{self.port}"
 
     def start(self, application: Application) -> None:
+        """Begin to answer requests with a WSGI application, in a background thread."""
         self._server.wsgi_app = application
         self._thread.start()
 
     def stop(self) -> None:
         """Finish current requests within a short time, and close the port."""
         self._server.stop()
-        if self._thread.ident is not None:
+        if self._thread.ident is not None:  # a server may be stopped without ever having started
             self._thread.join()
 
 
 def web_server(beside: int, *, free: bool) -> CloudServer:
-    """Create the web site's server on the port after `beside`; on any port if that is taken or `free` is set."""
+    """Create the web site's server on the port after `beside`, which is that of the AWS endpoint.
+
+    It takes any free port if that one is in use or does not exist, or if `free` is set.
+    """
     return any_server(0 if free or beside >= LAST_PORT else beside + 1, threads=WEB_THREADS)
 
 

@@ -3,7 +3,14 @@
 `STATES` lists the grants, the memory and the time limit of each state's function. Their order is defined in
 `stacks/constructs/central_workflow.py`, and their logic is in `edgetrain.server.central`.
 
-This stack owns no data and can be deleted at any time.
+A central training starts a SageMaker job, scores its model against the live version, registers it as a version, and
+then promotes or rejects it. `application.py` creates the stack. It owns no data and can be deleted at any time.
+
+In an `Access`, `data`, `runs` and `models` are the grants on DataBucket, RunsBucket and ModelsBucket, and `state_table`
+those on partitions of the table. The imported names in capitals are patterns of S3 keys. `TRAINING`, `SCORED`,
+`PROMOTION` and `OUTCOME` are the records that a training writes when it starts, has scored its model, tries to promote
+it, and ends. A *pointer* names a task's current data set or program, and `SERVED` its live version. A function that
+writes an object once must also be allowed to read it, because a repeated write reads what is there.
 """
 
 from dataclasses import replace
@@ -66,13 +73,14 @@ from stacks.inference import InferenceStack, look_up_endpoints
 from stacks.packaging.serving import ServingArtifacts
 from stacks.project import LAMBDAS
 
-#: The target in the Dockerfile.
+#: The stage of the Dockerfile that builds the jobs' image. It is unrelated to the argument `target`.
 TARGET: Final = "train"
 #: The Dockerfile's argument for instances with GPUs: requirements/train-gpu.lock.
 GPU_LOCK: Final = "train-gpu"
 #: The most memory that a new account allows. A job's whole archive and its files are in memory and on disk at once.
 LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 
+#: The examples on which a trained model is measured.
 EVALUATION_SETS: Final = (TEST_DATA, VALIDATION_DATA)
 #: What a job needs to start from a published version.
 BASE_FILES: Final = (VERSION_WEIGHTS, VERSION_SPECS, VERSION_PROGRAMS)
@@ -105,6 +113,7 @@ STATES: Final[dict[str, StateSpec]] = {
         ),
         memory_mb=LARGE_MB,
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        # These two add the Lambda layers for inference, and make /tmp as large as the memory.
         runs_models=True,
         writes_model_files=True,
     ),
@@ -160,6 +169,20 @@ class CentralStack(Stack):
         artifacts: ServingArtifacts,
         lambdas: Path = LAMBDAS,
     ) -> None:
+        """Create the stack.
+
+        Args:
+            scope: The CDK application.
+            construct_id: The stack's name.
+            storage: The buckets, the state table, and their KMS key if there is one.
+            settings: The settings of central training, from the CDK context.
+            endpoints: The stack with the endpoints, or None in a deployment without serving.
+            federated: The state machine `FederatedTraining`, which only the optional notebook instance needs.
+            target: The Python runtime and the processor architecture of the functions.
+            archives: The zip files of the functions' layers.
+            artifacts: The folders from which container images are built.
+            lambdas: The folder with the functions' handlers.
+        """
         super().__init__(scope, construct_id, description="Edgetrain: central training")
         if settings.image_uri is None:
             lock = {"LOCK": GPU_LOCK} if settings.trains_on_gpus else {}
@@ -168,7 +191,7 @@ class CentralStack(Stack):
             image = ContainerImage.from_uri(self, settings.image_uri)
         job_role = self._create_job_role(storage, image)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
-        # `endpoints` is None in a deployment without serving, and `inference` then has no endpoints.
+        # `inference` has the endpoints' names and ARNs. It has none if `endpoints` is None.
         inference = look_up_endpoints(self, endpoints)
         environments = {
             "StartTraining": {
@@ -201,6 +224,7 @@ class CentralStack(Stack):
             self, workflow.state_machine, settings, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
         arn = workflow.state_machine.state_machine_arn
+        # Commands find an output by its exact name, so the logical id that the CDK would generate is overridden.
         CfnOutput(self, "CentralTrainingOutput", value=arn).override_logical_id("CentralTrainingArn")
         if settings.notebook_instance_type is not None:
             notebook = NotebookInstance(

@@ -1,4 +1,9 @@
-"""CloudFront's API. moto answers it from its records of all distributions; an invalidation also empties our cache."""
+"""CloudFront's API. moto answers it from its records of all distributions; an invalidation also empties our cache.
+
+moto is the library that imitates AWS's APIs, but it serves no content. `Distributions` does that, and has a cache from
+which an *invalidation* removes paths. So a distribution from a template exists twice: CloudFormation's provider
+(`cloudformation/providers/cloudfront.py`) also calls `register` and `forget`, so that the API knows it.
+"""
 
 import re
 import xml.etree.ElementTree as ET
@@ -11,6 +16,7 @@ from localcloud.moto_internals import cloudfront_backends
 from localcloud.place import ACCOUNT, PARTITION, REGION
 from localcloud.wsgi import Application, Reply, Request, call
 
+#: The path of CreateInvalidation. The date is the API's version, and the group is the distribution's id.
 INVALIDATIONS: Final = re.compile(r"/2020-05-31/distribution/([^/]+)/invalidation")
 #: Settings with different names in CloudFormation's templates and in the API.
 RENAMED: Final = {"OriginSSLProtocols": "OriginSslProtocols", "IPV6Enabled": "IsIPV6Enabled"}
@@ -26,6 +32,7 @@ class CloudFrontApi:
         self._distributions = distributions
 
     def answer(self, request: Request) -> Reply:
+        """Let moto answer a request. If it has accepted an invalidation, also remove its paths from the cache."""
         body = request.body()
         reply = call(self._moto, request.environ)
         invalidates = INVALIDATIONS.fullmatch(request.path.rstrip("/"))
@@ -35,7 +42,7 @@ class CloudFrontApi:
 
 
 def _with_aws_status(reply: Reply) -> Reply:
-    """Return the response with AWS's spelling of the status, which boto3's waiter expects."""
+    """Return the response with AWS's spelling of an invalidation's status, which boto3's waiter expects."""
     body = b"".join(reply.body).replace(b"<Status>COMPLETED</Status>", b"<Status>Completed</Status>")
     return Reply(reply.status, {**reply.headers, "Content-Length": str(len(body))}, [body])
 
@@ -43,12 +50,18 @@ def _with_aws_status(reply: Reply) -> Reply:
 def _paths(body: bytes) -> list[str]:
     """Return the paths of an accepted invalidation."""
     root = ET.fromstring(body)  # noqa: S314 (expat of Python >= 3.11 expands no external entities)
+    # ElementTree writes a tag as `{namespace}Path`.
     return [element.text or "" for element in root.iter() if element.tag.rsplit("}", 1)[-1] == "Path"]
 
 
 def register(identity: str, domain: str, config: Mapping[str, Any], reference: str) -> None:
-    """Add a distribution from a template to moto's records, or replace the one with this id."""
+    """Add a distribution from a template to moto's records, or replace the one with this id.
+
+    `identity` is its id, `domain` its domain name, and `config` the template's `DistributionConfig`. `reference` is the
+    `CallerReference`, which the API requires and a template lacks.
+    """
     record: Any = MotoDistribution(ACCOUNT, REGION, {**_as_api(config), "CallerReference": reference})
+    # moto has generated an id, an ARN and a domain. They are replaced by those under which the distribution is served.
     record.id = record.distribution_id = identity
     record.arn = arn_of(identity)
     record.domain_name = domain
@@ -75,6 +88,7 @@ def _as_api(config: Mapping[str, Any]) -> dict[str, Any]:
             items = [_as_api(element) if isinstance(element, Mapping) else element for element in value]
             converted = {"Quantity": len(items), "Items": items} if name in LISTS else items
         result[name] = converted
+    # A template has these two lists side by side. The API has the cached methods inside the allowed ones.
     if "AllowedMethods" in result:
         cached = result.pop("CachedMethods", ["GET", "HEAD"])
         result["AllowedMethods"] = {

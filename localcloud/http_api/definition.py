@@ -1,17 +1,31 @@
-"""The definition of an HTTP API as plain values, independent of its storage."""
+"""The definition of an HTTP API of API Gateway as plain values, independent of its storage.
+
+`catalogue.py` builds these values from the records of moto, the library that stores the APIs. `gateway.py` and its
+helpers read them to answer requests. The terms are API Gateway's:
+
+- A *route* matches requests by method and path. Its *integration* is the Lambda function that answers them.
+- An *authorizer* decides whether a request may pass. Its *identity sources* say where the credentials are in a
+  request, such as `$request.header.Authorization`.
+- A *stage* is a deployed `Definition` under a name, with its own rate limits and access log.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Final
 
+#: The key of the route that takes all requests that no other route matches.
 DEFAULT: Final = "$default"
+#: The method in a route's key that matches every method.
 ANY: Final = "ANY"
 
 
 @dataclass(frozen=True)
 class Segment:
-    """A part of a route's path between slashes: text, `{name}`, or `{name+}` for the rest of the path."""
+    """A part of a route's path between slashes: literal text, `{name}`, or `{name+}` for the rest of the path.
+
+    `text` is the part as it is written. `name` is empty for literal text, and `greedy` is true for `{name+}`.
+    """
 
     text: str
     name: str = ""
@@ -19,7 +33,7 @@ class Segment:
 
     @property
     def rank(self) -> int:
-        """Sort key: a more specific part has a lower rank."""
+        """Return 0 for literal text, 1 for `{name}` and 2 for `{name+}`. A lower rank is more specific, and wins."""
         return 2 if self.greedy else int(bool(self.name))
 
 
@@ -91,7 +105,11 @@ class LambdaAuthorizer:
 
 @dataclass(frozen=True, kw_only=True)
 class Route:
-    """A route. `authorization` is NONE, JWT or CUSTOM (others are rejected). A token needs one of the `scopes`."""
+    """A route. The two ids are keys of its `Definition`'s `integrations` and `authorizers`.
+
+    `authorization` is NONE, JWT, or CUSTOM for a Lambda authorizer; others are rejected. If there are `scopes`, a JWT
+    needs one of them.
+    """
 
     key: RouteKey
     integration_id: str
@@ -102,7 +120,11 @@ class Route:
 
 @dataclass(frozen=True, kw_only=True)
 class Cors:
-    """The CORS configuration of an API, with the fields of the API."""
+    """An API's CORS configuration: the allowed `origins`, `methods` and request `headers` of browsers' requests.
+
+    `exposed` are the response headers that scripts may read, and `max_age` is the seconds for which a browser may cache
+    a preflight's answer. `credentials` allows requests with cookies.
+    """
 
     origins: tuple[str, ...] = ()
     methods: tuple[str, ...] = ()
@@ -123,12 +145,13 @@ class Definition:
 
     @cached_property
     def default_route(self) -> Route | None:
+        """Return the route `$default`, or None."""
         return next((route for route in self.routes if route.key.text == DEFAULT), None)
 
 
 @dataclass(frozen=True)
 class Throttle:
-    """A rate limit in requests per second, and the maximum burst."""
+    """A rate limit in requests per second, and the maximum burst. None means that the value is not set."""
 
     rate: float | None = None
     burst: int | None = None
@@ -138,7 +161,8 @@ class Throttle:
 class Stage:
     """A stage of an API. `throttles` are by route key, and `default_throttle` applies to all other routes.
 
-    `resets` counts how often the authorizers' cache was reset.
+    An access log is written if both `log_group` and `log_format` are set. `resets` counts how often the authorizers'
+    cache was reset. It is part of the cache's keys, so a reset hides all earlier entries.
     """
 
     name: str

@@ -1,4 +1,12 @@
-"""Determine the bucket, the key and the operation of a request to S3."""
+"""Determine the bucket, the key and the operation of a request to S3.
+
+S3's requests do not name their operation: it follows from the method, the path, the query and some headers. The bucket
+is either in the host (*virtual-hosted*, `bucket.localhost/key`) or in the path (*path style*, `localhost/bucket/key`).
+Callers first convert a request with `use_path_style`, and then call `address_of` and `operation_of`.
+
+`S3Api` (`api.py`) chooses its handler by the result, and the package `iam` the permissions that a request needs. moto
+is the library to which `S3Api` passes the operations that it does not handle itself.
+"""
 
 from dataclasses import dataclass
 from typing import Final
@@ -27,8 +35,9 @@ class Address:
 
 
 def use_path_style(request: Request) -> Request:
-    """Convert a virtual-hosted request to path style."""
+    """Return a copy of a request in path style, with the undecoded path in `RAW_URI`, where `address_of` reads it."""
     host = request.header("host").rsplit(":", 1)[0].lower()
+    # The bucket is what precedes the first of these domains that the host ends with. It is empty for other hosts.
     bucket = next((host[: -len(name) - 1] for name in LOCAL_HOSTS if host.endswith("." + name)), "")
     raw = str(request.environ.get("REQUEST_URI") or "").split("?", 1)[0]
     environ = dict(request.environ)
@@ -50,7 +59,7 @@ def address_of(request: Request) -> Address:
 
 
 def copy_source(header: str) -> tuple[Address, str | None]:
-    """Parse `/bucket/key?versionId=...` in `x-amz-copy-source`."""
+    """Parse the header `x-amz-copy-source`, `/bucket/key?versionId=...`. Return the object, and its version or None."""
     path, _, query = header.partition("?")
     bucket, _, key = unquote(path).lstrip("/").partition("/")
     version = query.removeprefix("versionId=") if query.startswith("versionId=") else None
@@ -58,7 +67,7 @@ def copy_source(header: str) -> tuple[Address, str | None]:
 
 
 def operation_of(request: Request, address: Address) -> str:
-    """Return S3's name of the operation, if the front handles it, else `Other`."""
+    """Return S3's name of the operation, if `S3Api` has to distinguish it, or else `Other`."""
     method = request.method
     query = request.query
     if not address.bucket:
@@ -78,6 +87,7 @@ def operation_of(request: Request, address: Address) -> str:
 
 
 def _bucket_operation(method: str, query: dict[str, str]) -> str:
+    """Return the operation of a request without a key. `PostObject` is an upload from an HTML form."""
     if method == "POST":
         return "DeleteObjects" if "delete" in query else "PostObject"
     if "policy" in query:
@@ -86,6 +96,7 @@ def _bucket_operation(method: str, query: dict[str, str]) -> str:
 
 
 def _upload_operation(request: Request, method: str) -> str:
+    """Return the operation on a multipart upload that has begun, which the query names in `uploadId`."""
     if method == "PUT":
         return "UploadPartCopy" if request.header("x-amz-copy-source") else "UploadPart"
     operations = {"POST": "CompleteMultipartUpload", "DELETE": "AbortMultipartUpload", "GET": "ListParts"}

@@ -3,6 +3,15 @@
 Concurrent branches share one history, but each event's predecessor is the previous event of its own branch. A `Lane`
 keeps that chain for one flow, together with the flow's position (`places.Place`). It saves the position with every
 event, so that the flow can continue after a restart.
+
+A *flow* is a sequence of states: the whole state machine, a branch of a Parallel, or an iteration of a Map. Its *path*
+is "" for the main flow, `/0` for the first branch of its current state, `/0/2` for one within that. The *journal* is
+the SQLite database that stores events and positions. A position's *notes* are the progress of the current state that no
+event records, such as its retries. A *redrive* continues a failed execution.
+
+`run.py` creates an execution's `History` and its main lane. The code that runs the states writes through lanes. Events
+are named by their numbers, which count from 1. A `kind` is the type of an event, such as `TaskStateEntered`, or the
+type of a state, such as `Task`.
 """
 
 from functools import cache
@@ -57,7 +66,7 @@ def details_key(kind: str) -> str:
 class History:
     """Numbers the events of an execution, and passes them to the journal with the positions of its flows.
 
-    After it is closed, it ignores both.
+    Once `closed` is set, it writes no further events or positions. `execution` is the execution's key in the journal.
     """
 
     def __init__(self, journal: Journal, execution: int, last: int = 0, places: tuple[Place, ...] = ()) -> None:
@@ -69,7 +78,10 @@ class History:
         self.closed = False
 
     def add(self, kind: str, previous: int, at: float, details: dict[str, Any] | None = None) -> int:
-        """Add an event, and return its number. `details` is None for event types without any.
+        """Add an event, and return its number. A closed history only returns the number of its last event.
+
+        `previous` is the number of its predecessor, and `at` its time in seconds since the epoch. `details` is None for
+        event types without any.
 
         Raises:
             HistoryFull: the event would be the last one allowed, and does not end the execution.
@@ -102,7 +114,7 @@ class History:
             self._journal.keep_place(place)
 
     def forget(self, path: str) -> None:
-        """Remove the positions of the flows within this one, after they have ended."""
+        """Remove the positions of all flows within the one at `path`, after they have ended. Its own position stays."""
         within = f"{path}/"
         if self._places:
             self._places = {known: place for known, place in self._places.items() if not known.startswith(within)}
@@ -122,7 +134,7 @@ class Lane:
         self._history = history
         self._clock = clock
         self._place = history.place(path, last)
-        self._kind = ""
+        self._kind = ""  # the type of the current state, which begins the names of its events
 
     @property
     def last(self) -> int:
@@ -135,7 +147,7 @@ class Lane:
 
     @property
     def position(self) -> Place:
-        """Return the current position. If its state is empty, no state was entered yet."""
+        """Return the current position. Its `state` is "" before the first state, and None after the flow has ended."""
         return self._place
 
     @property
@@ -150,7 +162,10 @@ class Lane:
         self._history.keep(self._place)
 
     def again(self, **notes: Any) -> None:
-        """Begin the next attempt of the state, and discard everything from the previous one, including its branches."""
+        """Begin the state's next attempt with these notes. Of earlier attempts, only the time of entry is kept.
+
+        The positions of their branches are discarded, so the branches start again.
+        """
         self._place.notes = {"entered_at": self._place.notes["entered_at"], **notes}
         self._history.keep(self._place)
         self._history.forget(self._place.path)
@@ -168,7 +183,7 @@ class Lane:
         return entered
 
     def resume(self, kind: str) -> int:
-        """Continue the last entered state, and return the event of its entry."""
+        """Continue the state that was current before a restart, without a new event. Return the event of its entry."""
         self._kind = kind
         return self._place.entered
 
@@ -187,7 +202,7 @@ class Lane:
         self._history.keep(self._place)
 
     def abort(self, kinds: frozenset[str] = _ABORTED) -> None:
-        """Record that the last entered state was aborted, if there is an event for its kind."""
+        """Record that the current state was aborted, if its type is one of `kinds`."""
         if self._kind in kinds:
             self.add_side_event(f"{self._kind}StateAborted")
 
@@ -200,9 +215,15 @@ class Lane:
         return self.last
 
     def add_side_event(self, kind: str, details: dict[str, Any] | None = None) -> int:
-        """Add an event after the lane's last one, without making it the last. Raises as `History.add`."""
+        """Add an event that follows the lane's last one, but that no later event names as its predecessor.
+
+        `MapStateSucceeded` is an example. Raises as `History.add`.
+        """
         return self._history.add(kind, self.last, self._clock(), details)
 
     def branch(self, name: str) -> "Lane":
-        """Return a new lane that branches off here, or the interrupted one of this name."""
+        """Return the lane of a branch or an iteration of the current state. `name` becomes the last part of its path.
+
+        After a restart, it continues at its saved position. Otherwise it begins after this lane's last event.
+        """
         return Lane(self._history, self._clock, f"{self._place.path}/{name}", self.last)

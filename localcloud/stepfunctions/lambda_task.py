@@ -1,4 +1,13 @@
-"""Invoke Lambda functions, through `lambda:invoke` or by ARN."""
+"""Invoke a Lambda function for a Task state, with the results and error names that Step Functions gives on AWS.
+
+A state names its function in one of two ways. If its `Resource` is the function's ARN, the function's answer is the
+state's result. With the resource `arn:aws:states:::lambda:invoke`, the parameters have `FunctionName` and `Payload`,
+and the result wraps the answer in metadata.
+
+`tasks.py` calls `lambda_call`, and runs the `TaskCall` that it returns. A `Step` is the current state with its
+execution, and a `Document` is JSON as both `value` and `text`. `StateFailed` has the error name that `Retry` and
+`Catch` match, and a cause.
+"""
 
 from typing import Any, Final
 
@@ -9,7 +18,7 @@ from localcloud.stepfunctions.ports import FunctionResult, ServiceError
 from localcloud.stepfunctions.steps import Step
 from localcloud.stepfunctions.task_calls import TaskCall, refused_cause, with_metadata
 
-#: Error codes for which the SDK has no class. They are reported as `Lambda.AWSLambdaException`.
+#: Lambda's error codes for which AWS's SDK has no exception class. They are reported as `Lambda.AWSLambdaException`.
 _UNMODELLED: Final = {"AccessDeniedException", "AccessDenied"}
 
 
@@ -19,6 +28,7 @@ def lambda_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
     Raises:
         EvaluationFailed: the function's name is not a string.
     """
+    # `arn` is None for `lambda:invoke`. The function is invoked with the state machine's `role`.
     arn = step.state.resource.arn
     role = step.run.row.role
     integrations = step.run.around.integrations
@@ -35,6 +45,7 @@ def lambda_call(step: Step[definition.Task], parameters: Document) -> TaskCall:
 
 
 def _named(parameters: dict[str, Any]) -> tuple[str, str]:
+    """Return the function and the event's JSON that the parameters of `lambda:invoke` name."""
     name = parameters["FunctionName"]
     if not isinstance(name, str):
         raise EvaluationFailed(RUNTIME, f"The field 'FunctionName' must be a string, but it is {to_text(name)}.")
@@ -55,11 +66,16 @@ def _payload(payload: Any) -> str:
 
 
 def _refused(error: ServiceError) -> StateFailed:
+    """Return the state's failure if Lambda has refused the invocation, so that the function has not run."""
     name = "AWSLambdaException" if error.code in _UNMODELLED else error.code
     return StateFailed(f"Lambda.{name}", refused_cause(error, "AWSLambda"))
 
 
 def _answer(result: FunctionResult, *, by_arn: bool) -> Any:
+    """Return the state's result for a function's answer, or raise `StateFailed` if the function has failed.
+
+    An empty answer becomes None, and one that is not JSON becomes a string.
+    """
     text = result.payload.decode("utf-8", "replace")
     try:
         value = from_text(text) if text else None

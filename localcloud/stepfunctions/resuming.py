@@ -1,4 +1,12 @@
-"""Find the interrupted executions in the journal. Items whose parent has ended are aborted, and the others continue."""
+"""Find the executions that were interrupted when the cloud's process ended, so that `engine.py` can continue them.
+
+The *journal* is the SQLite database of all executions, in which these still have the status RUNNING. A *map run* is the
+work of one Distributed Map state. Each of its *items* is a child execution, and its *parent* is the execution with that
+state. Items whose parent has ended are aborted, and the others continue.
+
+`around` has the objects that all executions share. A `Run` is one execution in memory, and its `places` are the saved
+positions of its branches.
+"""
 
 from localcloud.stepfunctions.run import Run, Surroundings, run_of_row
 from localcloud.stepfunctions.tables import ExecutionRow
@@ -6,14 +14,16 @@ from localcloud.stepfunctions.tokens import TOKEN
 
 
 def take_up(around: Surroundings) -> list[Run]:
-    """Return the executions that the journal has as RUNNING, in order of start, except for items of map runs.
+    """Return the interrupted executions that are not items of map runs, in order of start. The caller continues them.
 
-    Those are added to `around.left` for their map runs. Task tokens are valid again immediately.
+    The items are added to `around.left`, where their map runs find them when their parents continue.
     """
     roots: list[Run] = []
     for row in _without_orphans(around):
         run = run_of_row(around, row)
         for place in run.places:
+            # This state was waiting for a callback with a task token. The token is registered again now, so that a
+            # callback is accepted even before the execution has continued.
             if TOKEN in place.notes:
                 around.tokens.wait(place, run.history)
         if row.map_run_arn is None:
@@ -31,7 +41,8 @@ def _without_orphans(around: Surroundings) -> list[ExecutionRow]:
     journal = around.journal
     parent_by_map_run = {row.arn: row.execution_arn for row in journal.map_runs("status = 'RUNNING'")}
     running: dict[str, ExecutionRow] = {}
-    # An item's key is larger than its parent's, so parents are handled first.
+    # `key` numbers the executions in order of start. So a parent is handled before its items, and is in `running` by
+    # then unless it has ended.
     for row in journal.executions("status = 'RUNNING' order by key"):
         if row.map_run_arn is None or parent_by_map_run.get(row.map_run_arn) in running:
             running[row.arn] = row

@@ -2,6 +2,14 @@
 
 A rule calls each of them every minute. The one in the stack Edge starts federated runs, promotions and roll-outs. The
 one in the stack Central starts central trainings. Neither reads an example's input, or writes a version's files.
+
+A function that is called in this way is a *tick*. `create_tick` creates it with its EventBridge rule, and adds the
+grants that RunSchedules needs in either stack (`edgetrain/server/operations/grants.py`). So this file lists only the
+others. In an `Access`, `data`, `runs` and `models` are grants on the three buckets, by patterns of keys. Devices follow
+a roll-out only if it is signed with the *publisher's key* in KMS.
+
+The setting `-c retrain` is separate from the schedules in the state table. It is an EventBridge expression, such as
+`rate(7 days)`, for the times at which the detector is retrained if enough feedback was accepted.
 """
 
 import json
@@ -32,7 +40,8 @@ from stacks.constructs.single_step import create_single_step_machine
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
 
 NAME: Final = "RunSchedules"
-#: With pauses that double from a minute, a time of `-c retrain` is delivered for about eight hours.
+#: How often the call for a due time of `-c retrain` is retried. The pauses double from a minute, and so add up to about
+#: eight and a half hours.
 DELIVERY_RETRIES: Final = 9
 # The declaration of the API's function that signs roll-outs. The schedules get the same grants for signing.
 ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
@@ -46,7 +55,8 @@ COMMON: Final = Access(
 def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     """Create the RunSchedules of the stack Edge, for federated runs and for all roll-outs.
 
-    It may sign roll-outs only if the API may. The output `SchedulesRollOut` shows whether it does.
+    `routes` creates the API's functions, and has that stack's storage, state machines and publisher's key. The function
+    may sign roll-outs only if the API may. The output `SchedulesRollOut` shows whether it does.
     """
     # Each is a pair: the state machine's ARN, and the pattern of its executions' ARNs.
     runs = routes.machines["FederatedTraining"]
@@ -55,6 +65,8 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     signing = Access(models=Objects(reads=(patterns.SERVED, *patterns.INTERFACES)))
     grants = []
     if routes.signs_rollouts:
+        # It gets the grants of the API's function, but may write only signatures in ModelsBucket. It also reads the
+        # stages in which each task's schedule is allowed to roll out.
         signing = ROLL_OUT_MODEL.access
         reads = (*signing.models.reads, patterns.ALLOWED_ROLLOUTS)
         signing = replace(signing, models=Objects(reads=reads, writes=(patterns.SIGNATURES,)))
@@ -84,6 +96,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
             "API_ROLLOUTS": signs,
         },
         grants=grants,
+        # The optional Lambda layer with the packages for signatures.
         extras=("signatures",),
         storage=routes.storage,
         target=routes.target,
@@ -102,7 +115,11 @@ def create_central_schedules(
     layers: Layers,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
-    """Create the RunSchedules of the stack Central, and the rule of `-c retrain`, which passes it the due time."""
+    """Create the RunSchedules of the stack Central, which starts executions of `machine`, the central training.
+
+    With `-c retrain`, also create the rule that passes each due time to that function.
+    """
+    # The pattern for the ARNs of all executions of the state machine.
     executions = stack.format_arn(
         service="states",
         resource="execution",
@@ -146,7 +163,8 @@ def create_central_schedules(
 def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storage) -> sfn.StateMachine:
     """Create the state machine that passes a due time of `-c retrain` to the function, with retries.
 
-    The rule fires only once for each time, and Lambda does not retry a tick, so a direct call could be lost.
+    The rule fires only once for each time, and Lambda does not retry a failed call of a tick. If the rule called the
+    function directly, one failure would lose that training.
     """
     scope = Construct(stack, "RetrainDelivery")
     deliver = tasks.LambdaInvoke(scope, "DeliverTime", lambda_function=tick.function, retry_on_service_exceptions=False)
@@ -158,10 +176,12 @@ def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storag
 
 
 def _allow_executions(machine: str, executions: str) -> tuple[tuple[ExecutionAction, str], ...]:
+    """Return the grants to start a state machine and to describe its executions, from its ARN and their ARN pattern."""
     return ("StartExecution", machine), ("DescribeExecution", executions)
 
 
 def _name_stores(storage: Storage, machine: str) -> dict[str, str]:
+    """Return the environment variables that name the buckets, the state table, and the state machine's ARN."""
     return {
         DATA: storage.data.bucket_name,
         RUNS: storage.runs.bucket_name,

@@ -1,6 +1,12 @@
 """Do the work of the CDK's provider framework, whose Node.js function does not run here.
 
-The framework passes a request to the application's function, and turns its result or error into a response.
+For a custom resource, CloudFormation sends a request (Create, Update or Delete) to a Lambda function, and waits for a
+response. With the CDK's `Provider`, that function is the *framework*. It passes the request to the application's
+function, and turns that function's result or error into the response. `handlers.py` recognises the framework's function
+with `is_framework`, and calls `respond` in its place.
+
+The *physical id* is the resource's id, which the application's function may choose. `COPIED` names the fields that a
+response repeats from its request.
 """
 
 import json
@@ -11,10 +17,12 @@ from localcloud.cloudformation.custom.messages import COPIED, Event
 from localcloud.functions import FunctionConfiguration, Result
 
 HANDLER: Final = "framework.onEvent"
-#: Variables of the framework's function with the ARNs of the application's functions.
+#: Environment variables of the framework's function, with the ARNs of the application's functions. `handlers.py`
+#: refuses a provider that has the second.
 ON_EVENT: Final = "USER_ON_EVENT_FUNCTION_ARN"
 IS_COMPLETE: Final = "USER_IS_COMPLETE_FUNCTION_ARN"
-#: The physical id after a failed Create. The framework answers the Delete of that id itself.
+#: The physical id after a failed Create. The rollback then sends a Delete for it, which the framework answers itself,
+#: because the application's function has never returned that id.
 CREATE_FAILED: Final = "AWSCDK::CustomResourceProviderFramework::CREATE_FAILED"
 
 
@@ -28,7 +36,10 @@ def is_framework(function: FunctionConfiguration) -> bool:
 
 
 def respond(event: Event, function: str, invoke: Callable[[bytes], Result]) -> bytes:
-    """Return the framework's response to a request. `invoke` calls `function`, or raises `HandlerFailed`."""
+    """Return the framework's response to the request `event`, as JSON.
+
+    `function` is the ARN of the application's function. `invoke` calls it with a payload, or raises `HandlerFailed`.
+    """
     response: dict[str, Any] = {"Status": "SUCCESS", "Reason": "SUCCESS", **{name: event[name] for name in COPIED}}
     response["PhysicalResourceId"] = event.get("PhysicalResourceId", CREATE_FAILED)
     if (event["RequestType"], response["PhysicalResourceId"]) != ("Delete", CREATE_FAILED):
@@ -54,5 +65,6 @@ def _read_result(event: Event, function: str, result: Result) -> dict[str, Any]:
     physical_id = returned.get("PhysicalResourceId") or before
     if event["RequestType"] == "Delete" and physical_id != before:
         raise HandlerFailed(f'DELETE: cannot change the physical resource ID from "{before}" to "{physical_id}"')
+    # `Data` has the resource's attributes for `Fn::GetAtt`, and `NoEcho` asks CloudFormation to hide them.
     passed = {name: returned[name] for name in (*COPIED, "NoEcho", "Data") if name in returned}
     return {"PhysicalResourceId": physical_id, **passed}

@@ -1,4 +1,10 @@
-"""CloudFormation's provider for SageMaker endpoints, which waits until an endpoint is in service."""
+"""CloudFormation's provider for SageMaker endpoints, which waits until an endpoint is in service.
+
+A *provider* creates, updates and deletes the resources of one type for a stack, here by calling the embedded cloud's
+own SageMaker API. `ServiceProvider` explains the class attributes. `Declared` is a resource as the template has it,
+with a generated `name` in case it has none. `Resource` is one that exists. `Made` has the value of `Ref`, and the
+attributes for `Fn::GetAtt`.
+"""
 
 import time
 from typing import Final
@@ -8,6 +14,7 @@ from botocore.exceptions import ClientError
 from localcloud.cloudformation.providers.base import ServiceProvider, chosen
 from localcloud.cloudformation.resources import Declared, Made, Resource
 
+#: The pause between two requests for an endpoint's status.
 LOOK_SECONDS: Final = 0.05
 
 
@@ -21,6 +28,7 @@ class EndpointProvider(ServiceProvider):
     properties = frozenset({"EndpointName", "EndpointConfigName", "Tags"})
 
     def create(self, declared: Declared) -> Made:
+        """Create the endpoint, and wait for it. Raises as `_await` does."""
         wanted = declared.properties
         name = wanted.get("EndpointName", declared.name)
         settings = chosen(wanted, "Tags")
@@ -31,6 +39,7 @@ class EndpointProvider(ServiceProvider):
         return Made(made["EndpointArn"], {"EndpointName": name})
 
     def update(self, resource: Resource, declared: Declared) -> Made:
+        """Switch the endpoint to another configuration, and wait for it. Changed tags are not applied."""
         name = resource.attributes["EndpointName"]
         wanted = declared.properties["EndpointConfigName"]
         if wanted != resource.properties["EndpointConfigName"]:
@@ -39,11 +48,12 @@ class EndpointProvider(ServiceProvider):
         return Made(resource.physical_id, resource.attributes)
 
     def delete(self, resource: Resource) -> None:
+        """Delete the endpoint, unless it no longer exists."""
         name = {"EndpointName": resource.attributes["EndpointName"]}
         try:
             self.client.describe_endpoint(**name)
         except ClientError as error:
-            # ValidationException can mean that the endpoint does not exist, among other things.
+            # SageMaker has no error code for a missing endpoint, and answers with ValidationException.
             if error.response["Error"]["Code"] != "ValidationException":
                 raise
             return
