@@ -3,6 +3,10 @@
 Training, predictions and devices all call the same `encode.py`, so that a model always gets its input in the same form.
 A *recording* is a file or stream that gives any number of examples, such as a log or a sound. A *span* says where an
 example lies in its recording.
+
+The *kinds of input* are tables, arrays, images, logs and sound, and each has its folder in this package. A *window* is
+one example that is cut from a recording. A *long table* is a log that holds several *series*, such as the sales of
+several shops, with columns that name each row's series.
 """
 
 from collections.abc import Iterator, Mapping
@@ -15,20 +19,21 @@ if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
     from edgetrain.inputs.tables.reading import Reading
 
-#: Where an example starts and ends in its recording, and the time that is forecast, if any:
-#: numbers, or dates in ISO 8601.
-#: The name of its series follows if it is from a long table, and `at` may then be None.
+#: (start, end), (start, end, at) or (start, end, at, series). `start` and `end` are the example's place in its
+#: recording, and `at` is the time that a forecast is for. These are numbers, or dates in ISO 8601. `series` is the name
+#: of its series in a long table; `at` is then None unless the model is a forecast.
 Span = tuple[float | str | None, ...]
+#: The names of a span's items in the answer to a prediction.
 SPAN_FIELDS: Final = ("start", "end", "at", "series")
 
 
 def name_times(span: Span) -> dict[str, float | str]:
-    """Return the times and the series of a span by their fields in an answer."""
+    """Return the items of a span by their names in `SPAN_FIELDS`, without those that are missing or None."""
     return {name: value for name, value in zip(SPAN_FIELDS, span, strict=False) if value is not None}
 
 
 def add_series(spans: tuple[Span, ...], series: str | None) -> tuple[Span, ...]:
-    """Return the times of spans with the name of their series, if it has one."""
+    """Return the spans with the name of their series appended. With None, they are returned unchanged."""
     if series is None:
         return spans
     # The series is always the fourth field, so a span without a forecast gets None as its third.
@@ -74,9 +79,9 @@ class InputOrigin:
     """What the caller knows about an input, apart from its content.
 
     Attributes:
-        where: What messages call it.
-        reading: How it is written, if it is a table.
-        options: Further data options, by their names in Python.
+        where: The name by which messages refer to the input, such as its file's.
+        reading: How a table is written, such as its text encoding and its decimal mark.
+        options: Further options of `edgetrain data import`, by their names in Python, such as `time_column`.
     """
 
     where: str
@@ -89,12 +94,14 @@ class EncodeModule(Protocol):
 
     If its files are tables, it also has `encode_table`, and for recordings of several files `group_recordings` and
     `encode_files`.
-    A kind whose instances are not recordings has a class `Encoder` in place of these functions
+    A kind whose inputs are single examples, and not recordings, has a class `Encoder` in place of these functions
     (`edgetrain.inputs.encoders`).
     """
 
     def encode_file(self, settings: Any, file: BinaryIO, origin: InputOrigin, /) -> Iterator[ExampleBatch]:
         """Yield the examples of a seekable file, in batches of bounded size.
+
+        `settings` are the task's `InputSettings` for this kind of input.
 
         Raises:
             DataFileInvalid: it cannot be read.

@@ -1,4 +1,11 @@
-"""`edgetrain prune`: delete old runs, trainings, versions and data sets."""
+"""`edgetrain prune`: delete old runs, trainings, versions and data sets.
+
+`Deployment.prune` decides what goes, and deletes it. It first passes a preview to this command's `confirm`, and returns
+that preview unchanged if `confirm` returns False. Preview and result are both a `PruneDocument`, with the items that
+are `deleted`, those that are `kept`, and `is_done`, which is False for a preview.
+
+`cli/groups.py` supplies the parameters `deployment` and `as_json` from the options that commands share.
+"""
 
 import sys
 from typing import TYPE_CHECKING, Annotated
@@ -53,6 +60,7 @@ def prune(
 
     if yes and dry_run:
         raise UsageError("--yes deletes and --dry-run does not: expected one of them")
+    # The task, kind and id of each item that the preview lists for deletion.
     shown = set[tuple[str, str, str]]()
 
     def confirm(preview: "PruneDocument") -> bool:
@@ -60,6 +68,7 @@ def prune(
         shown.update((item.task, item.kind, item.id) for item in preview.deleted)
         if not as_json:
             _show(preview)
+        # No question is needed if an option has answered it, or if there is nothing to delete.
         if dry_run or yes or not preview.deleted:
             return not dry_run
         if as_json or not sys.stdin.isatty():
@@ -85,6 +94,7 @@ def prune(
 
 
 def _show(preview: "PruneDocument") -> None:
+    """Print two tables of a preview: the items that stay, each with its reason, and those that would be deleted."""
     if preview.kept:
         console.table(
             ("stays", "task", "why"), [(f"{item.kind} {item.id}", item.task, item.why) for item in preview.kept]

@@ -1,4 +1,10 @@
-"""Show the statistics of the sites' tables in the terminal."""
+"""Show the statistics of the sites' tables in the terminal, for `edgetrain sites describe`.
+
+A `Description` combines what all sites have reported about their tables, with a `ColumnDescription` for each column. A
+column's `values` and `gaps` are the numbers of its filled and its missing cells, and `deviation` is its standard
+deviation. Its distribution is either a histogram (the counts `bins`, divided at the `edges`), or `words`: the number of
+rows with each word or code, the most frequent first.
+"""
 
 import math
 from typing import Final
@@ -11,8 +17,9 @@ from edgetrain.contracts.sites.descriptions import ColumnDescription
 HEADER: Final = ("column", "kind", "values", "gaps", "mean", "deviation", "distribution")
 #: The heights of a histogram's bars; the first is for an empty bin.
 BARS: Final = "·▁▂▃▄▅▆▇█"
-#: Words that are shown of a column, and the digits of a deviation.
+#: The most words that are shown of a column.
 WORDS: Final = 5
+#: The significant digits of a standard deviation.
 DIGITS: Final = 3
 
 
@@ -29,16 +36,20 @@ def show_description(description: Description) -> None:
 
 
 def _row(column: ColumnDescription, sites: int) -> tuple[str, ...]:
+    """Return a column's cells in the order of `HEADER`. `sites` is the number of all sites in the description."""
     kind: str = column.kind
     if column.unit:
         kind += f" ({column.unit})"
     if column.sites < sites:
         kind += f", at {column.sites} of {sites} sites"
-    # Mean and deviation get the same decimals: enough for `DIGITS` significant digits of the deviation.
+    # Mean and deviation get the same decimals: enough for `DIGITS` significant digits of the deviation. If that is 0 or
+    # missing, the mean decides.
     decimals = max(0, DIGITS - 1 - math.floor(math.log10(column.deviation or abs(column.mean or 1))))
+    # Dates are measured in calendar years, which are written without a thousands separator.
     grouped = "" if column.kind == "dates" else ","
     scale = ("" if value is None else f"{value:{grouped}.{decimals}f}" for value in (column.mean, column.deviation))
     cells = (column.name, kind, f"{column.values:,}", f"{column.gaps:,}", *scale, _distribution(column))
+    # A site's text may have line breaks or tabs, which would break the table.
     return tuple(" ".join(cell.split()) for cell in cells)
 
 
@@ -49,6 +60,7 @@ def _distribution(column: ColumnDescription) -> str:
     open-ended, so they stand outside the edges, and only if they are not empty.
     """
     if any(column.bins):
+        # Heights are relative to the fullest bin. Rounding up gives every bin that is not empty a visible bar.
         bars = "".join(BARS[math.ceil((len(BARS) - 1) * count / max(column.bins))] for count in column.bins)
         filled = [index for index, count in enumerate(column.bins) if count]
         # Bin i lies between the edges i - 1 and i. `first` and `last` are the edges around the filled bins.

@@ -2,6 +2,11 @@
 
 A broken download continues at the byte where it stopped. An upload is divided into parts, whose size adapts to the
 link: it shrinks when parts fail, and grows when they get through.
+
+The files are in S3, and are reached by presigned URLs (docs/adr/0055). To *offer* an update is to announce it to the
+API. The `UpdateReply` either says that the update is `counted`, or has an `Upload`: a URL for the whole update, or URLs
+for the next `parts` that are missing. The client uploads these and offers again, so the API, and not the client, keeps
+track of what has arrived.
 """
 
 import math
@@ -15,10 +20,11 @@ from edgetrain.contracts import UpdateReply, Upload
 from edgetrain.errors import ApiUnavailable, TransferUnfinished
 from edgetrain.federated.headers import ByteSource
 
+#: The shortest time between two messages about the progress of a transfer.
 PROGRESS_SECONDS: Final = 10
 #: S3's status for an upload to an existing name: the first upload arrived, but its answer was lost.
 STORED_BEFORE: Final = 412
-#: A part that cannot be sent is divided by this number.
+#: After a failed upload, the size of parts is divided by this number.
 SHRINK: Final = 4
 
 
@@ -27,6 +33,9 @@ class Transfers:
 
     A transfer continues by itself as long as it makes progress, and raises `ApiUnavailable` when it makes none. After
     the time `until` it raises `TransferUnfinished`. `say` gets a line about a long transfer from time to time.
+
+    `until` is a time of `clock`, and unlimited by default. A site's courier sets it, so that a transfer pauses before
+    its Lambda function times out. `uploaded_bytes` is the sum of all successful uploads.
     """
 
     def __init__(
@@ -61,17 +70,23 @@ class Transfers:
                 return
 
     def upload(self, offer: Callable[[int], UpdateReply], update: ByteSource) -> None:
-        """Offer an update and upload what the API lacks, until it counts.
+        """Offer an update and upload what the API lacks, until the update is counted in its round.
 
-        `offer` calls the API with the size of the parts that this link can carry.
+        `offer` calls the API. Its argument is the size of the parts, in bytes, that this link can carry.
+
+        Raises:
+            ApiUnavailable: even the smallest parts fail, or the API does not find what was uploaded.
+            TransferUnfinished: the time `until` has come.
         """
         report = self._progress("uploaded", update.size)
         reply = offer(self._part_bytes)
+        # The offset at which the last successful `_send` began; -1 at the start and after a setback.
         last_sent = -1
         setbacks = 0
         while (upload := reply.upload) is not None:
             offset = upload.parts[0].offset if upload.parts else 0
-            # The API asks again for bytes that were sent. Such setbacks are counted, so that the loop ends.
+            # A setback is a reply that asks again for bytes that were sent. Setbacks are limited, so that the loop
+            # ends.
             if offset <= last_sent:
                 setbacks = setbacks + 1
                 last_sent = -1
@@ -92,9 +107,9 @@ class Transfers:
             raise ApiUnavailable("the API did not find the uploaded update")
 
     def _send(self, upload: Upload, update: ByteSource, report: Callable[[int], None]) -> None:
-        """Send the whole update, or the parts that the API names.
+        """Send the whole update, or the parts that the API names. Each part is retried once.
 
-        The next parts are smaller if many broke, and larger if none did.
+        The size of the next parts is halved if many uploads broke, and doubled if none did.
         """
         if not upload.parts:
             self.put(upload.url, upload.headers, _read(update, 0, update.size))
@@ -117,7 +132,10 @@ class Transfers:
             self._part_bytes = min(2 * self._part_bytes, limits.TRANSFER_PART_BYTES)
 
     def _shrink_parts(self, failed: Upload, size: int) -> bool:
-        """Reduce the size of parts after a failed upload. Returns False if the size cannot be reduced."""
+        """Reduce the size of parts after a failed upload of an update of `size` bytes.
+
+        Return False if the size cannot be reduced, because the upload was already at most `limits.MIN_PART_BYTES`.
+        """
         tried = failed.parts[0].size if failed.parts else size
         smaller = max(min(tried, self._part_bytes) // SHRINK, limits.MIN_PART_BYTES)
         is_smaller = smaller < min(tried, self._part_bytes)

@@ -1,6 +1,12 @@
-"""A site's copies of the files that trainers name.
+"""Keep a site's copies of the files that a trainer needs, so that they are not downloaded for every round.
 
-The courier stores them in the inbox, which the part that trains can read.
+A *trainer* is a task's own training code. Its `task.json` (`TaskSpec`) names further files, such as frozen weights, and
+each ticket offers them for download. The site's courier calls `copy_files`, which stores them in the *inbox*: the part
+of the site's bucket or folder that the *worker*, the part that trains, can read. The courier lists the copies in its
+*order* to the worker (`ModelOrder`), and the worker reads them through `delivery_of`.
+
+Objects in the inbox expire after `limits.SITE_WORK_DAYS`. So a copy's key has the day of its download, followed by the
+file's SHA-256.
 """
 
 from collections.abc import Callable, Sequence
@@ -23,7 +29,16 @@ def copy_files(
     download: Callable[[str, TaskFile], None],
     today: str,
 ) -> tuple[StoredFile, ...]:
-    """Return the copies of a ticket's files. One from an earlier day is reused unless it might expire during the work.
+    """Return a stored copy of each of a ticket's files, and download those that the site lacks.
+
+    A copy from an earlier day is reused, unless it might expire during the work.
+
+    Args:
+        store: The site's bucket or folder.
+        spec: The `task.json` of the ticket's program.
+        offered: The ticket's files.
+        download: Stores a file under the given key.
+        today: The date in ISO 8601.
 
     Raises:
         WorkRefused: the ticket has other files than its program names.
@@ -31,6 +46,7 @@ def copy_files(
     named = {(file.sha256, file.size) for file in contents_of(spec.trainer).values()}
     if {(file.sha256, file.size) for file in offered} != named:
         raise WorkRefused("the ticket has other files than its program's task.json names", code="task")
+    # Today and the days before it whose copies may be reused. Without any files, no day is listed.
     days = (date.fromisoformat(today) - timedelta(days=ago) for ago in range(limits.SITE_FILES_DAYS if named else 0))
     # SHA-256 -> the key of a copy from one of the last days.
     known = {key.rpartition("/")[2]: key for day in days for key in store.keys(layout.trainer_files(day.isoformat()))}
@@ -45,13 +61,16 @@ def copy_files(
 
 
 def delivery_of(store: ObjectStore, model: ModelOrder, folder: Path | None) -> Delivery:
-    """Return the delivery of an order's copies into `folder`."""
+    """Return a `Delivery`, which reads the order's copies by their SHA-256. It raises for any other file.
+
+    `folder` is where the running trainer's files are written. With None, that is the temporary directory.
+    """
     keys = {file.sha256: file.key for file in model.files}
     return Delivery(lambda sha256: store.pieces(keys.get(sha256) or undelivered(sha256)), folder)
 
 
 def _keep_if_intact(store: ObjectStore, key: str, file: TaskFile) -> bool:
-    """Return whether a copy can be used. One on a server's disk may be damaged, and is then deleted."""
+    """Return whether a copy exists and can be used. One on a server's disk may be damaged, and is then deleted."""
     found = store.find(key)
     # The checksum is empty if S3 has none for the whole object, as after an upload in parts.
     if found is not None and found.sha256 not in ("", file.sha256):

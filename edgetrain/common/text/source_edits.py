@@ -1,7 +1,8 @@
 """Change single expressions of a Python file, and keep all its other bytes.
 
-When a task grows, its file is edited in place. Writing the syntax tree back would lose the user's comments and layout,
-so the tree only locates a node, and the text is changed there.
+`edgetrain tasks update` adds new classes and columns to a task's file with this (`datasets/task_editing.py`). Writing
+the syntax tree back would lose the user's comments and layout, so the tree only locates a node, and the text is changed
+there.
 """
 
 import ast
@@ -11,10 +12,13 @@ import tokenize
 from collections.abc import Sequence
 from typing import Final
 
+#: A node with entries that commas separate: elements, items or arguments.
 Listing = ast.Tuple | ast.List | ast.Dict | ast.Call
+#: A node that has a position in the text.
 Placed = ast.expr | ast.stmt | ast.keyword | ast.alias
-#: The comma after an entry, and the end of a line without further code.
+#: The comma after an entry.
 COMMA: Final = re.compile(rb"[ \t]*,")
+#: The rest of a line that has no further code: spaces and a comment, up to the line break.
 LINE_END: Final = re.compile(rb"[ \t]*(#[^\r\n]*)?(?=[\r\n])")
 
 
@@ -36,7 +40,7 @@ class SourceFile:
         return [line.decode() for line in self._text.splitlines()]
 
     def encode(self) -> bytes:
-        """Return the file in its own encoding. A character that this lacks is escaped, as in a string."""
+        """Return the file in its own encoding. A character that this encoding lacks becomes a backslash escape."""
         return self._text.decode().encode(self._encoding, "backslashreplace")
 
     def find_value(self, name: str) -> ast.expr | None:
@@ -67,9 +71,10 @@ class SourceFile:
         self._splice(len(self._text), len(self._text), text)
 
     def append(self, node: Listing, entries: Sequence[str], *, are_keywords: bool = False) -> None:
-        """Add entries after the last one, on lines of their own if the closing bracket has one.
+        """Add entries after a node's last one, each on a new line if the node is written over several lines.
 
-        In a call they follow the positional arguments, or with `are_keywords` the keywords.
+        Each entry is source text, such as `"cat": 2.0` for a dict. In a call they follow the positional arguments, or
+        with `are_keywords` the keyword arguments.
         """
         existing: list[Placed]
         if isinstance(node, ast.Call):
@@ -81,6 +86,7 @@ class SourceFile:
         else:
             existing = [*node.elts]
         if not existing:
+            # The entries go before the closing bracket. A tuple gets a final comma, which a single entry needs.
             inside = self._locate(node)[1] - 1
             ending = "," if isinstance(node, ast.Tuple) else ""
             self._splice(inside, inside, ", ".join(entries) + ending)
@@ -88,7 +94,8 @@ class SourceFile:
         end = self._locate(existing[-1])[1]
         comma = COMMA.match(self._text, end)
         rest = LINE_END.match(self._text, comma.end() if comma else end)
-        # The entries stay on the same line if code follows the last one, or if that is on the line of the opening.
+        # The entries stay on the same line if code follows the last entry, or if that entry is on the node's first
+        # line.
         if rest is None or existing[-1].lineno == node.lineno:
             self._splice(end, end, "".join(f", {entry}" for entry in entries))
             return
@@ -98,10 +105,12 @@ class SourceFile:
         self._splice(end, rest.end(), f",{rest[0].decode()}{added}")
 
     def remove(self, entry: ast.expr) -> None:
-        """Remove an entry with its comma, and its line if nothing else is left of that."""
+        """Remove an entry with its comma, and remove its line too if that is then empty."""
         begin, end = self._locate(entry)
         end = comma.end() if (comma := COMMA.match(self._text, end)) else end
+        # The spaces after the comma are removed too.
         end = len(self._text) - len(self._text[end:].lstrip(b" \t"))
+        # `first` is where the entry's line begins, and `last` where the next line does, or 0 if there is none.
         first = self._text.rfind(b"\n", 0, begin) + 1
         last = self._text.find(b"\n", end) + 1
         if last and not (self._text[first:begin] + self._text[end:last]).strip():
@@ -116,5 +125,6 @@ class SourceFile:
         return begin, sum(lengths[: (node.end_lineno or 1) - 1]) + (node.end_col_offset or 0)
 
     def _splice(self, begin: int, end: int, text: str) -> None:
+        """Replace the bytes from `begin` to `end` with `text`, in the file's style of line breaks, and parse again."""
         self._text = self._text[:begin] + text.replace("\n", self._newline).encode() + self._text[end:]
         self.tree = ast.parse(self._text.decode())

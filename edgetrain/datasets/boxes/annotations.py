@@ -1,7 +1,11 @@
 """Store the annotated objects of a data set in one NumPy table, at some 50 bytes each, and parse COCO's boxes.
 
-A large data set has millions of objects, which would take far more memory as Python objects. The readers of all three
-formats fill an `AnnotationTable`.
+A large data set has millions of objects, which would take far more memory as Python objects. The readers fill an
+`AnnotationTable`: `coco_file.py` for COCO, and `label_files.py` for YOLO and Pascal VOC. `image_splits.py` then removes
+duplicates with `each_once`.
+
+An *object* is one annotated thing in an image. Its *outline* is a polygon around it, which COCO calls `segmentation`.
+A *crowd* is one box around a group of objects; objects that the other formats mark as ignored are stored as crowds too.
 """
 
 import math
@@ -14,20 +18,23 @@ import numpy.typing as npt
 
 from edgetrain.common.text.values import number_of
 
-#: An object in an image: the rows of its image and category, and its box (x, y, width, height) in pixels.
-#: `drawn`: as an outline.
+#: One object. `image` and `category` are positions in the reader's lists of images and of categories, and not the
+#: file's ids. `box` is (x, y, width, height), where x and y are the top left corner. `drawn` says that the object was
+#: annotated with an outline.
 THING: Final = np.dtype(
     [("id", "i8"), ("image", "i4"), ("category", "i4"), ("box", "f8", 4), ("crowd", "?"), ("drawn", "?")]
 )
-#: An odd number whose multiples spread over all bits.
+#: The multiplier of the hash in `each_once`: an odd number whose multiples spread over all bits.
 MIXER: Final = np.uint64(0x9E3779B97F4A7C15)
-#: Boxes that are compared at once.
+#: How many boxes `corners` examines at once, which bounds the memory of its temporary arrays.
 AT_ONCE: Final = 65_536
-#: Relative difference between an area and the product of two sides, which programs round.
+#: By this fraction a recorded area may differ from width times height, because annotation tools round them.
 ROUNDED: Final = 0.01
 #: No side of an image and no coordinate is larger.
 MAX_COORDINATE: Final = 2**31
+#: An array [objects] of the type `THING`.
 Annotations = npt.NDArray[np.void]
+#: (x, y, width, height).
 BoxNumbers = tuple[float, float, float, float]
 
 
@@ -54,7 +61,7 @@ class AnnotationTable:
         self._areas.append(area)
 
     def corners(self) -> tuple[int, int]:
-        """Count the boxes as `count_corners` does."""
+        """Return the two counts of `count_corners` for all boxes. COCO's reader detects a wrong notation by them."""
         boxes = np.frombuffer(self._boxes).reshape(-1, 4)
         areas = np.frombuffer(self._areas)
         parts = [slice(first, first + AT_ONCE) for first in range(0, len(areas), AT_ONCE)]
@@ -86,6 +93,8 @@ def each_once(annotations: Annotations) -> Annotations:
         mixed = (mixed ^ numbers.astype(np.float64).view(np.uint64)) * MIXER
         mixed ^= mixed >> np.uint64(32)
     order = np.argsort(mixed, kind="stable")
+    # `alike` has the positions in `order` whose successor has the same hash. `again` has the rows of those successors
+    # that really are equal. The sort is stable, so the first of equal objects stays.
     alike = np.flatnonzero(mixed[order[1:]] == mixed[order[:-1]])
     first = annotations[order[alike]]
     second = annotations[order[alike + 1]]
@@ -110,7 +119,11 @@ def count_corners(boxes: npt.NDArray[np.float64], areas: npt.NDArray[np.float64]
 
 
 def read_box(annotation: Mapping[str, Any]) -> BoxNumbers | None:
-    """Return an annotation's box (x, y, width, height), or else that of its outline."""
+    """Return the box (x, y, width, height) of a COCO annotation: its `bbox`, or else the box around its outline.
+
+    Return None if it has neither. A box that the annotation tool CVAT has rotated is replaced by the upright one around
+    it.
+    """
     box = annotation.get("bbox")
     numbers = [_read_coordinate(value) for value in box] if isinstance(box, list) else []
     known = [number for number in numbers if number is not None]

@@ -3,6 +3,16 @@
 A test on other recordings of a person who also trains flatters a model. If the task solves its last layer and has few
 clients, all of them train, and a run tests each with a layer that is solved without it ("folds"). Otherwise some whole
 clients are held out, and do not train.
+
+*Recordings* are sounds and sensor logs. An import calls `choose_default_test` on its source of data
+(`sdk/data/client_data.py`). The terms:
+
+- A task *solves* its last layer if its learner is `Linear`, which computes that layer from sums over the examples.
+- The *verdict* is a run's statement of how good its model is.
+- `HoldOut` has the settings by which examples are chosen for the test set. It `is_apart` in a task for private runs,
+  where one client's data must not influence which examples or clients are tested.
+- A client's *draw* is a number from 0 to 1 that depends only on its id and the seed, so new clients do not change it.
+- An example's *side* is training or test. It stays the same from one import to the next.
 """
 
 from collections import Counter, defaultdict
@@ -27,8 +37,9 @@ MIN_CLIENTS: Final = 3
 MAX_FOLDED_CLIENTS: Final = 30
 #: Otherwise whole clients are held out, if there are at least this many.
 MIN_TO_HOLD_OUT: Final = 5
+#: The fraction of the clients that is held out, on average.
 SHARE: Final = 0.2
-#: An interval over clients needs at least this many test clients.
+#: A confidence interval over clients needs at least this many test clients.
 MIN_TEST_CLIENTS: Final = 2
 
 #: Client -> the numbers of its classes; none if the task learns numbers.
@@ -36,15 +47,21 @@ ClientClasses = Mapping[str, Collection[int]]
 
 
 class RecordingSource(ClientSource):
-    """A source whose kind of input may ask for a test on new clients (`InputSettings.tests_new_clients`)."""
+    """The base of the sources of logs (`LogSource`) and of files in folders of classes (`ClassFolders`).
+
+    Its kind of input may ask for a test on new clients (`InputSettings.tests_new_clients`). Iterating over a source
+    yields its clients' examples in parts, each with its `client` and its labels `y`. A subclass sets `_task` and
+    `_hold_out`.
+    """
 
     _task: Task
     _hold_out: HoldOut
 
     def restore_settings(self, own: Settings) -> list[Settings]:
-        """Return the `earlier_settings` as models, in which the task's `own` settings fill the missing fields.
+        """Return the input settings of the task's earlier data, so that a subclass can find its examples' sides there.
 
-        The list is empty if one of them belongs to another kind of input.
+        `earlier_settings` has them as plain dicts, and the task's `own` settings fill the missing fields. The list is
+        empty if one of them belongs to another kind of input.
         """
         try:
             return [own.model_validate({**own.model_dump(), **earlier}) for earlier in self.earlier_settings]
@@ -61,6 +78,7 @@ class RecordingSource(ClientSource):
     def choose_default_test(self, earlier: DataIndex | None) -> None:
         """Choose folds or test clients, unless the user has chosen a test set or there are too few clients.
 
+        The choice is stored in `has_client_folds` or `test_clients`, and its explanation for the user in `test_reason`.
         `earlier` is the task's current data set, whose clients keep their roles.
 
         Raises:
@@ -68,6 +86,7 @@ class RecordingSource(ClientSource):
         """
         hold_out = self._hold_out
         settings = find_settings(self._task)
+        # `has_owners` is False if the examples were divided among clients at random, so that no client is really new.
         if not (isinstance(hold_out, ImportHoldOut) and hold_out.is_default and self.has_owners):
             return
         if settings is None or not settings.tests_new_clients or len(classes := self.list_classes()) < MIN_CLIENTS:
@@ -88,6 +107,8 @@ class RecordingSource(ClientSource):
         # In a task for private runs, one client's labels must not move another, so the draw does not see them.
         visible = dict.fromkeys(classes, ()) if hold_out.is_apart else classes
         chosen = draw_test_clients(visible, hold_out.seed, trained, tested)
+        # The options that messages suggest, in the spelling of the caller's interface: test a part of every client, or
+        # name the test clients.
         of_all = option("test_share", "0.1")
         of_some = option("test_clients", "A,B")
         if chosen and _has_enough_classes(classes, chosen):
@@ -108,9 +129,10 @@ class RecordingSource(ClientSource):
 
 
 def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
-    """Return whether the clients are few and share most classes.
+    """Return whether the clients suit a test by folds: they are few, and share most classes.
 
-    A task that had enough clients keeps its kind of test.
+    A task keeps its kind of test. If its earlier data set had test clients or at least `MIN_CLIENTS` clients, folds are
+    allowed only if that data set had folds.
     """
     if earlier is not None and (earlier.test_row_clients or len(earlier.clients) >= MIN_CLIENTS):
         # `MAX_FOLDED_CLIENTS` no longer applies, so that a growing task does not switch its test.
@@ -147,17 +169,19 @@ def draw_test_clients(
     draw = ClientChoice(seed=seed).draw
     chosen = set[str]()
     candidates = sorted({*classes} - {*trained}, key=draw)
+    # For each class, the number of its clients that have not been chosen.
     training_holders = _count_holders(classes)
     max_chosen = (len(classes) - 1) // 2
 
     def add_unless_needed(client: str) -> None:
+        """Choose a client, unless it is the last one that trains, of all clients or of one of its classes."""
         is_needed = len(chosen) + 1 == len(classes) or any(training_holders[label] == 1 for label in classes[client])
         if client not in chosen and not is_needed:
             chosen.add(client)
             training_holders.subtract(classes[client])
 
     # Three passes: the earlier test clients, then a client for each class that none of those has, then those whose draw
-    # is below `SHARE`. `add_unless_needed` spares the last client that trains, of all or of a class.
+    # is below `SHARE`, or more to reach `MIN_TEST_CLIENTS`.
     for client in candidates:
         if client in tested:
             add_unless_needed(client)
@@ -175,7 +199,7 @@ def draw_test_clients(
 
 
 def _has_enough_classes(classes: ClientClasses, chosen: Collection[str]) -> bool:
-    """Return whether the other clients have all classes, and the chosen ones most."""
+    """Return whether the clients that train have all classes, and the chosen ones more than half of them."""
     tested = {label for client in chosen for label in classes[client]}
     trained = {label for client, labels in classes.items() if client not in chosen for label in labels}
     return tested <= trained and (not trained or 2 * len(tested) > len(trained))

@@ -3,6 +3,12 @@
 A fingerprint is a thumbnail. Two images are copies if their thumbnails agree everywhere,
 not only on average, so that a small object tells two frames of one camera apart. A thumbnail shows its image:
 store fingerprints only where the images may be.
+
+Imports use this so that copies of one photograph do not end up in both the training and the test set (ADR 61).
+`holdout/image_sides.py` groups the images of one import with `group_copies`, and `holdout/known_sides.py` searches
+those of earlier imports with a `CopyIndex`.
+
+A *level* is a pixel's value, from 0 to 255. The *distance* of two thumbnails is their largest difference in any byte.
 """
 
 import hashlib
@@ -26,19 +32,20 @@ SIDE: Final = 16
 COLOUR_SIDE: Final = 8
 THUMBNAIL_BYTES: Final = SIDE**2 + 2 * COLOUR_SIDE**2
 FINGERPRINT_BYTES: Final = HASH_BYTES + THUMBNAIL_BYTES
-#: A file is read at this size.
+#: A file is decoded to a square with this side, in pixels, from which the thumbnail is made.
 READ_SIDE: Final = 128
 WHITE: Final = 255
 #: How far the thumbnails of copies may differ anywhere, in levels of 255.
 TOLERANCE: Final = 4
 #: An image whose brightness spans fewer levels is flat: only the same pixels are a copy of it.
 MIN_CONTRAST: Final = 32
-#: More different images within `SCENE_TOLERANCE` are frames of one scene, and not copies.
+#: If more than this many different fingerprints are within `SCENE_TOLERANCE` of an image, they are taken for a fixed
+#: camera's frames of one scene. Only the same pixels are then a copy of it.
 MAX_VERSIONS: Final = 8
 SCENE_TOLERANCE: Final = 4 * TOLERANCE
 #: The most thumbnails in a leaf of `CopyIndex`'s tree.
 LEAF_SIZE: Final = 64
-#: Bounds the time of one search, whatever the images.
+#: One search reads at most this many leaves. That bounds its time whatever the images, but it may then miss a copy.
 MAX_LEAVES: Final = 16
 
 
@@ -54,8 +61,8 @@ def fingerprint_file(file: ImageFile) -> Fingerprint:
 def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
     """Return the fingerprint of an image [height, width] or [height, width, 1 or 3], with pixels from 0 to 255.
 
-    It matches that of the file if the image has kept its colours and at least 64 pixels a side, and has no padding.
-    Compare other images only with images that were scaled in the same way.
+    It matches the fingerprint of the image's file if the image has kept its colours and at least 64 pixels a side, and
+    has no padding. Compare other images only with images that were scaled in the same way.
     """
     levels = np.ascontiguousarray(np.atleast_3d(pixels), np.float32)
     digest = hashlib.sha256(levels.data).digest()[:HASH_BYTES]
@@ -67,7 +74,7 @@ def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
         np.asarray(plane.convert("F").resize((side, side), Image.Resampling.BILINEAR)).ravel()
         for plane, side in zip(planes, (SIDE, COLOUR_SIDE, COLOUR_SIDE), strict=True)
     )
-    # Compression changes colours about twice as much as brightness.
+    # Compression changes colours about twice as much as brightness. Halving them lets one tolerance serve both.
     return digest + np.concatenate([brightness, blue / 2, red / 2]).round().astype(np.uint8).tobytes()
 
 
@@ -87,7 +94,11 @@ def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
 
 @dataclass
 class _Node:
-    """A leaf with `rows`, or a branch whose first child has the thumbnails that are at most `level` at `column`."""
+    """A node of the k-d tree: a leaf with the `rows` of its thumbnails, or a branch with two `children`.
+
+    A `column` is a position among a thumbnail's bytes. The first child has the thumbnails whose byte there is at most
+    `level`, and the second has the others.
+    """
 
     rows: npt.NDArray[np.intp]
     column: int = 0
@@ -99,6 +110,7 @@ class CopyIndex:
     """Finds the copies of an image among many, with a k-d tree of their thumbnails."""
 
     def __init__(self, fingerprints: Iterable[Fingerprint]) -> None:
+        # Fingerprint -> the positions of the images that have exactly this one.
         self._positions = defaultdict[Fingerprint, list[int]](list)
         for position, fingerprint in enumerate(fingerprints):
             self._positions[fingerprint].append(position)
@@ -132,6 +144,7 @@ class CopyIndex:
         for sample in (rows[:LEAF_SIZE], rows):
             spans = np.ptp(self._thumbnails[sample], axis=0)
             if spans.any():
+                # The node splits the byte with the widest range in the middle of that range, so no child is empty.
                 node.column = int(spans.argmax())
                 node.level = int(self._thumbnails[sample, node.column].min()) + int(spans.max()) // 2
                 is_low = self._thumbnails[rows, node.column] <= node.level
@@ -157,4 +170,5 @@ class CopyIndex:
 
 
 def _has_contrast(thumbnails: npt.NDArray[Any]) -> npt.NDArray[np.bool_]:
+    """Return for thumbnails [..., THUMBNAIL_BYTES] whether their brightness spans at least `MIN_CONTRAST` levels."""
     return np.asarray(np.ptp(thumbnails[..., : SIDE**2], axis=-1) >= MIN_CONTRAST)

@@ -2,6 +2,9 @@
 
 The class may be in a file's folder, in its name, or in a table that lists the files. Each such reading gives a
 `Labelling`, and `choosing.py` picks one of them.
+
+Imports of such files use this, through `datasets/class_layout.py`. `paths.py` reads labels from folders and names, and
+`tables.py` from tables. A *split* is the training, validation or test set, if the data come divided into these.
 """
 
 from collections.abc import Mapping
@@ -13,7 +16,8 @@ from edgetrain.common.text.names import listed, merge_spellings, plain
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import DataFileInvalid
 
-#: The values of `--labels-from` that are neither a table nor a pattern.
+#: The values of `--labels-from` that take the class from a file's folder, and from its name. Any other value is a table
+#: or a pattern for the files' paths.
 FOLDERS: Final = "folders"
 NAMES: Final = "names"
 
@@ -25,7 +29,8 @@ class UnclearLabels(DataFileInvalid):
 @dataclass(frozen=True)
 class LabelOptions:
     """The options `--labels-from`, `--label-column` and `--client-column`.
-    The columns are those of a table beside the files.
+
+    The columns are those of a table that lists the files.
     """
 
     labels_from: str | None = None
@@ -39,7 +44,11 @@ class LabelOptions:
 
 
 class Found(NamedTuple):
-    """A file, the split in whose folder it is, and the names of its other folders."""
+    """A file, with what its path says.
+
+    `split` is set if one of its folders is named after a split, such as `train`. `folders` has the names of its other
+    folders below the imported one, from the outermost on.
+    """
 
     path: Path
     split: Split | None
@@ -60,10 +69,10 @@ class Labelling:
 
     Attributes:
         labels_from: the value of `--labels-from` that chooses it.
-        place: where the classes are, to follow "The classes are".
-        lack: what the files without a label have in common, to follow "Skipped images".
-        labels: those of the other files.
-        tables: the tables that it has read, each with its rows that name no file.
+        place: a phrase for messages that follows "The classes are", such as "in the names of the files".
+        lack: a phrase about the files without a label that follows "Skipped images", such as "without a class".
+        labels: the label of each file that has one.
+        tables: the tables that it has read, each with the names in it for which no file was found.
     """
 
     labels_from: str
@@ -83,6 +92,7 @@ class Labelling:
     def has_same_classes(self, other: "Labelling") -> bool:
         """Return whether both divide their common files into the same classes, whatever they call them."""
         common = self.labels.keys() & other.labels.keys()
+        # `plain` ignores differences of spelling, such as letter case and extra spaces.
         pairs = {(plain(self.labels[path].label), plain(other.labels[path].label)) for path in common}
         # The classes correspond one to one if no label is in two different pairs.
         return len(pairs) == len({label for label, _ in pairs}) == len({other_label for _, other_label in pairs})

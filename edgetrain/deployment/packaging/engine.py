@@ -1,4 +1,9 @@
-"""The engine in C (`edgetrain.models.runtime.native`) for the functions' system and processor."""
+"""Find or compile the engine in C (`edgetrain.models.runtime.native`) for the platform on which it will train.
+
+The engine is a shared library. While the CDK application is synthesised, `layers.py` adds it to the functions' code
+layer, and `contexts.py` to container images. A `Target` is the platform: `aws` for Linux on AWS, or `host` for this
+machine and its embedded cloud. `application` is the folder of the CDK application.
+"""
 
 import sys
 from pathlib import Path
@@ -9,7 +14,8 @@ from edgetrain.deployment.targets import Target
 from edgetrain.models.runtime.native.build import BuildFailed, built, has_all_levels
 from edgetrain.models.runtime.native.library import FOLDER, SYSTEMS, file_name
 
-#: In an application's folder. The installation and the wheel use it, too, so each engine is compiled once.
+#: The folder of compiled libraries, relative to the application's. The Makefile and the build of the wheel use it too,
+#: so each library is compiled only once.
 CACHE: Final = Path("build", "engines")
 
 
@@ -20,6 +26,8 @@ def engine_library(target: Target, application: Path) -> Path | None:
     """
     system = SYSTEMS[sys.platform] if target.name == "host" else "linux"
     installed = FOLDER / file_name(system, target.architecture)
+    # A level is a set of processor instructions. The installed library may have been built only for this machine's
+    # processor. For AWS, whose processors vary, it must have the code for all levels.
     if installed.is_file() and (target.name == "host" or has_all_levels(installed, system, target.architecture)):
         return installed
     try:
@@ -30,10 +38,7 @@ def engine_library(target: Target, application: Path) -> Path | None:
 
 
 def read_engine(target: Target, application: Path) -> dict[str, bytes]:
-    """Return name -> content for a target's library, as an artifact contains it.
-
-    The result is empty if there is no library.
-    """
+    """Return a target's library as {its path in a layer or an image: its content}, or {} if there is no library."""
     library = engine_library(target, application)
     if library is None:
         return {}

@@ -3,6 +3,19 @@
 The splines of `cutter.py` need later rows, and waiting for ten hourly samples would take ten hours. So this cutter
 counts back from each reading in steps of `1 / rate`, and takes for each sample the reading at that time, or else the
 one before it. No later row affects a window (ADR 81).
+
+Predictions (`reader.py`) and imports (`datasets/logs/forecasts.py`) both use it. The terms, whose settings are in
+`Windows`:
+
+- A *row* of a log has a time in seconds, and a value or NaN for each *channel*. A *reading* is a value that is present.
+  The first channel is the one that is forecast.
+- A *window* is one example: `length` evenly spaced *samples* of each channel. A *step* is the time from one sample to
+  the next.
+- `NEAR` is just below half a step. A reading that is nearer than this to a sample's time counts as being at that time.
+- A *gap* is a time of more than `max_gap` steps between two readings of the first channel. No window spans one.
+- A *restart* is a long jump of the clock backwards, after which all earlier readings are forgotten.
+- A *dip* is a low reading of a running total that may be a glitch (`dips.py`). Its row is skipped.
+- A `Cut` has windows [n, length, channels], with the times at which each starts and ends.
 """
 
 import math
@@ -20,11 +33,12 @@ from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.timetable import MAX_HOLIDAYS, NEAR
 
-#: A window has an outlier if its range is so many times that without this share of its lowest and of its
-#: highest samples.
+#: A window has an outlier if its range is more than `OUTLYING` times its usual range. That is its range without the
+#: fraction `TRIMMED` of its lowest samples, and of its highest.
 OUTLYING: Final = 100
 TRIMMED: Final = 0.05
 
+#: Remarks for the user, which are keys of `ForecastCutter.counts`. `{}` stands for a channel's name.
 NOT_LATER: Final = "Skipped rows that repeat a time or come late"
 WITHOUT_READING: Final = "Rows without a value of {}, which give no forecast"
 HELD: Final = "Windows in which a missing reading was replaced by the one before it"
@@ -40,7 +54,11 @@ ABSENT: Final = "Windows without any reading of {}, which then counts as steady"
 
 
 def mark_restarts(settings: Windows, seconds: Array, previous: float = np.nan) -> Array:
-    """Return at which rows the clock jumps back further than for a late row, or at the end of summer time."""
+    """Return for each row whether the clock restarts there. `previous` is the time of the row before the first.
+
+    A jump backwards is not a restart if it is at most `MAX_DELAY` steps, as for a row that comes late. With a calendar,
+    it may also be one hour, as at the end of summer time.
+    """
     longest = MAX_DELAY / settings.rate
     if settings.has_calendar:
         longest = max(longest, SECONDS["h"])
@@ -48,15 +66,17 @@ def mark_restarts(settings: Windows, seconds: Array, previous: float = np.nan) -
 
 
 def mark_new_readings(seconds: Array, values: Array, newest: float = -np.inf) -> Array:
-    """Return which rows have a value, and are later than `newest` and than all earlier rows that have one."""
+    """Return which rows of one channel have a value, and are later than `newest` and all earlier rows with a value."""
     times = np.where(np.isnan(values), -np.inf, seconds)
     return np.asarray(times > np.maximum.accumulate(np.append(newest, times))[:-1])
 
 
 def find_readings(times: Array, wanted: Array, step: float, last: Array | int) -> Array:
-    """Return the position of the reading for each wanted time: the nearest if one is `NEAR`, or else the one before it.
+    """Return for each wanted time the position in `times` of the reading that its sample uses.
 
-    The rising `times` begin before all wanted ones. Those after the position `last` are ignored.
+    That is the nearest reading if it is within `NEAR` steps, and otherwise the last one before the wanted time. `times`
+    must rise, and begin before all wanted times. Readings after the position `last` are ignored; for `wanted` [windows,
+    length], `last` may be [windows, 1].
     """
     before = np.minimum(np.searchsorted(times, wanted, side="right") - 1, last)
     after = np.minimum(before + 1, last)
@@ -95,7 +115,7 @@ class _History:
         self.values: Array = np.zeros(1)
 
     def add(self, seconds: Array, values: Array) -> Array:
-        """Add rows, and return for each the position of the last reading that it may use.
+        """Add the new readings among these rows, and return for each row the position of the last that it may use.
 
         That reading has arrived with the row or before it, and does not have a later time.
         """
@@ -113,7 +133,11 @@ class _History:
 
 
 class ForecastCutter:
-    """The `WindowCutter` of forecasts. A window's start and end are the times of its first and its last sample."""
+    """Cuts the windows of a forecast from a log's rows, which may arrive in pieces. It is used like `WindowCutter`.
+
+    A window's start and end are the times of its first and its last sample. `counts` says how often each remark has
+    applied.
+    """
 
     def __init__(self, settings: Windows) -> None:
         self._settings = settings
@@ -124,13 +148,18 @@ class ForecastCutter:
         self._begin_anew()
 
     def _begin_anew(self) -> None:
+        """Forget all readings. The `counts` stay."""
         # There is a history for each channel, and a last one for the calendar's channel, if the task has it.
         self._histories = [_History() for _ in range(self._settings.shape[1])]
         self._dips = DipFinder()
+        # The time of the last row that was fed.
         self._previous = np.nan
 
     def adopt_readings(self, earlier: Self) -> None:
-        """Continue with the readings that a cutter with other settings has of the same channels."""
+        """Take over the readings of an `earlier` cutter with other settings, for the channels that both have.
+
+        A stream whose settings change then need not wait for a whole window of new rows.
+        """
         if earlier._settings.working_days != self._settings.working_days:  # their times are on other axes
             return
         known = dict(zip(earlier._settings.channels, earlier._histories, strict=False))
@@ -143,12 +172,18 @@ class ForecastCutter:
         self._previous = earlier._previous
 
     def feed(self, seconds: Array, values: Array, is_wanted: Array | None = None) -> Cut:
-        """Add rows as `WindowCutter.feed` does. Return the windows that end at them, or only at the wanted ones."""
+        """Add rows, and return the windows that end at them.
+
+        `seconds` [n] are finite, and `values` [n, channels] have NaN for missing readings. With a calendar, its channel
+        is the last one of `values`. If `is_wanted` [n] is given, only the rows that it marks end a window, but the
+        readings of all rows are used.
+        """
         if is_wanted is None:
             is_wanted = np.ones(len(seconds), np.bool_)
         is_restart = mark_restarts(self._settings, seconds, self._previous)
         # The empty cut lets `Cut.join` work if no row gives a window.
         cuts = [Cut.collect(self._settings, ())]
+        # Each piece runs from one restart to the next.
         for begin, end in pairwise(sorted({0, *np.flatnonzero(is_restart).tolist(), len(seconds)})):
             if is_restart[begin]:
                 self.counts[RESTARTS] += 1
@@ -164,7 +199,7 @@ class ForecastCutter:
         return Cut.join(cuts)
 
     def finish(self) -> Cut:
-        """Return no window, because none waits for further rows. These begin anew."""
+        """End the log, so that further rows begin anew. The result is empty, because no window waits for later rows."""
         self._begin_anew()
         return Cut.collect(self._settings, ())
 
@@ -173,6 +208,7 @@ class ForecastCutter:
         series = self._histories[0]
         is_new = mark_new_readings(seconds, values[:, 0], series.times[-1])
         self._count_rows(seconds, values[:, 0], is_new)
+        # For each channel, [rows]: the position in its history of the last reading that each row may use.
         lasts = [history.add(seconds, column) for history, column in zip(self._histories, values.T, strict=True)]
 
         # `rows` are those that end a window. `wanted` [windows, length] has the times of the samples, and `places` the
@@ -192,18 +228,23 @@ class ForecastCutter:
         x[..., 0] = series.values[places]
         for channel in range(1, len(lasts)):
             x[..., channel] = self._sample_channel(channel, wanted, lasts[channel][rows, None])
+        # This bounds the memory. Readings are kept for twice the length of a window.
         for history in self._histories:
             history.forget_before(seconds[-1] - 2 * self._settings.length * self._step)
         return Cut(x, wanted[:, 0], seconds[rows])
 
     def _sample_channel(self, channel: int, wanted: Array, last: Array) -> Array:
-        """Return the samples of a further channel. Those before its first reading in a window repeat that reading."""
+        """Return the samples [windows, length] of a channel other than the first, at the `wanted` times.
+
+        Samples before the channel's first reading in a window repeat that reading.
+        """
         history = self._histories[channel]
         # `first` and `last` [windows, 1] are the positions of the first reading in each window, and of the last that it
         # may use.
         first = np.searchsorted(history.times, wanted[:, :1] - NEAR * self._step)
         places = np.maximum(find_readings(history.times, wanted, self._step, last), first)
         is_absent = first > last
+        # The calendar's channel has no name in `channels`, and gets no remark.
         if is_absent.any() and channel < len(self._settings.channels):
             self.counts[ABSENT.format(self._settings.channels[channel])] += int(is_absent.sum())
         # A window without any reading gets entry 0 of the history, which is 0.
@@ -214,8 +255,10 @@ class ForecastCutter:
         settings = self._settings
         is_missing = np.isnan(readings)
         self.counts[NOT_LATER] += int((~is_new & ~is_missing).sum())
+        # If several sensors make the log, it is normal that a row lacks the first channel.
         if not settings.joins_sensors:
             self.counts[WITHOUT_READING.format(settings.channels[0])] += int(is_missing.sum())
+        # The step from the history's placeholder to the log's first reading is infinite, and is not a gap.
         steps = np.diff(seconds[is_new], prepend=self._histories[0].times[-1]) / self._step
         self.counts[GAPS] += int((np.isfinite(steps) & (steps >= settings.max_gap + NEAR)).sum())
 
@@ -227,6 +270,7 @@ class ForecastCutter:
         settings = self._settings
         length = settings.length
         samples = self._histories[0].values[places]
+        # For each window, the number of samples that repeat an earlier reading because they lack their own.
         held = (ages >= NEAR).sum(1)
         self.counts[OUTLIER] += _count_with_outliers(samples)
         # Daily counts, such as sales, often have no row for a day with 0. Repeating the day before is then wrong, so
@@ -239,4 +283,5 @@ class ForecastCutter:
         holidays = MAX_HOLIDAYS if settings.working_days else 0
         self.counts[HELD] += int(((ages >= holidays + NEAR).any(1) & ~may_lack_zeros).sum())
         self.counts[SPARSE] += int((held >= length // 2).sum())
+        # A window that spans clearly more readings than it has samples comes from a log with a higher rate.
         self.counts[FASTER] += int((places[:, -1] - places[:, 0] > length * OTHER_RATE).sum())
