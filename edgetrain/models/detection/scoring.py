@@ -1,6 +1,18 @@
-"""Score detections by COCO's average precision, computed by its own tool.
+"""Score detections by COCO's average precision (AP), computed by COCO's own tool, `pycocotools`.
 
-T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014). Detections in a crowd do not count.
+T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014). Evaluations and baselines of detectors call
+`average_precision`. Tallies and the choice of a score threshold use `matches_of`.
+
+All functions take the same three arguments:
+
+- `detected` has the model's detections for each image.
+- `objects` [images, most, 6] has the true objects, each as (class, xmin, ymin, xmax, ymax, crowd). `most` is the room
+  for one image's objects, and rows with the class -1 are padding.
+- `labels` are the names of the classes.
+
+Coordinates are fractions of the image's width and height. An *overlap* is the intersection over union (IoU) that a
+detection needs with an object of its class to be right. COCO uses ten, from 0.5 to 0.95. A *crowd* is one box around a
+group of objects: it does not count as an object, and detections in it are neither right nor wrong.
 """
 
 import contextlib
@@ -21,10 +33,10 @@ SIDE: Final = 1000.0
 
 @dataclass(frozen=True)
 class Matches:
-    """The detections of a class with their `scores`, and the number of its `objects`.
+    """The detections of one class in all images, with their `scores` [detections], and the number of its `objects`.
 
-    `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95.
-    A detection in a crowd is neither.
+    `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95. A detection in a crowd is
+    neither.
     """
 
     scores: npt.NDArray[np.float64]
@@ -69,13 +81,13 @@ def errors_by_image(
 def average_precision(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[str, float]:
-    """Return `ap50` and `ap`, averaged over the classes that occur.
+    """Return `ap50` and `ap`, averaged over the classes that have objects.
 
-    For `ap50` a detection is right if it overlaps its object by one half. `ap` is the mean over overlaps from 0.5 to
-    0.95. `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both
-    are 0.
+    `ap50` is the average precision at an overlap of one half, and `ap` its mean over the overlaps from 0.5 to 0.95. If
+    there are no objects at all, both are 0.
     """
-    # The last two axes are the area and the number of detections, of which `_evaluated` leaves one each.
+    # The tool's last two axes are the range of the objects' areas, and the limit on the detections in an image.
+    # `_evaluated` leaves only one of each.
     by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
     # The tool marks a class without objects with -1.
     present = by_class[:, :, (by_class > -1).all(axis=(0, 1))]
@@ -129,8 +141,8 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
         truth.createIndex()
         predictions.createIndex()
         evaluation = COCOeval(truth, predictions, "bbox")
-        # Evaluate only one of the tool's areas and numbers of detections:
-        # the others would take three quarters of the time.
+        # Evaluate only the range of all areas, and only the highest limit: 100 detections of a class in an image. The
+        # tool's other ranges and limits would take three quarters of the time.
         evaluation.params.areaRng = evaluation.params.areaRng[:1]
         evaluation.params.areaRngLbl = ["all"]
         evaluation.params.maxDets = evaluation.params.maxDets[-1:]
@@ -140,7 +152,7 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
 
 
 def _annotation(image: int, label: int, box: Sequence[float]) -> dict[str, Any]:
-    """Return a box as a COCO annotation, which has its corner, width and height in pixels."""
+    """Convert a box (xmin, ymin, xmax, ymax) in fractions into COCO's annotation: (x, y, width, height) in pixels."""
     xmin, ymin, xmax, ymax = (SIDE * edge for edge in box)
     width = xmax - xmin
     height = ymax - ymin

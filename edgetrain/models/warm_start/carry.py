@@ -5,7 +5,13 @@ Classes and inputs are matched by name. The weights are then rewritten so that t
 on what remains: `inputs.py` adapts the first layer, `outputs.py` the last, `growing.py` those between, and `trees.py` a
 forest.
 
-Planning needs no trained weights, and `Carry.apply` then changes them. Runs and training jobs both use this.
+Planning needs no trained weights, and `Carry.apply` then changes them. Runs (`server/state/base_weights.py`)
+and training jobs (`training_jobs/learner.py`) both use this.
+
+`old` and `new` are the `task.json` of the version and of the current model. `classes` (a `NameMatch`) says where each
+old class is among the new ones. `inputs` (an `InputMatch`) has a formula for each old input, whose `factors` multiply
+new inputs; it is None unless both models have named columns. *Statistics* are weights that a model updates itself, such
+as the moving means of a normalisation. A *trainer* is a task's own training code.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -37,7 +43,11 @@ class Carry:
     notes: tuple[str, ...] = ()
 
     def apply(self, base: Mapping[str, Array], fresh: Mapping[str, Array]) -> Weights:
-        """Return the new model's weights, given those of the version and the model's own initial ones."""
+        """Return the new model's weights, given those of the version (`base`) and the model's initial ones (`fresh`).
+
+        Each change replaces some entries of the dict in place. The result has exactly the names and types of `fresh`,
+        whose values fill in for missing weights.
+        """
         weights = dict(base)
         for change in self.changes:
             change(weights, fresh)
@@ -68,24 +78,30 @@ def plan_carry(
     inputs = match_inputs(old, new)
     _check_input_kind(old, new)
     _check_related(old, new, classes, inputs)
+    # A standalone model is a forest of boosted trees, which has no layers.
     if old.is_standalone or new.is_standalone:
         change = plan_trees(old, new, classes, inputs, only_old=only_old)
         return Carry() if change is None else Carry((change,), tuple(_describe(new, classes, inputs, [])))
+    # `shapes` describes the weights that the version has, and `wanted` those that it has to provide.
     shapes = {tensor.name: tensor.shape for tensor in old.weights}
     # The weights that the version lacks and need not have. They keep the new model's initial values.
     may_lack = {*optional, *new.statistics} - shapes.keys()
     wanted = {tensor.name: tensor.shape for tensor in new.weights if tensor.name not in may_lack}
+    # `model` is the name of the task's model. Another model must at least have weights with the same names.
     if old.model != new.model and shapes.keys() != wanted.keys():
         raise _refuse_other_model(old, new, shapes, wanted)
-    # Both calls update `shapes` to what the weights will have after their change.
+    # Both calls update `shapes` to what the weights will have after their change. Each returns None if its layer needs
+    # no change.
     first_layer = plan_inputs(old, new, inputs, fronts, shapes)
     last_layer = plan_outputs(old, new, classes, shapes, only_old=only_old)
+    # Any remaining difference must be one that a larger network explains.
     growth = None
     if shapes != wanted and (growth := plan_growth(old, new, shapes)) is None:
         raise _refuse_other_model(old, new, shapes, wanted)
     changes = tuple(change for change in (first_layer, last_layer, growth) if change is not None)
     if not changes and old.weights == new.weights:
         return Carry()
+    # Phrases for the notes, about weights that start from their initial values.
     fresh: list[str] = []
     if growth is not None:
         fresh.append("the further units of the larger network")
@@ -114,6 +130,7 @@ def _check_related(old: TaskSpec, new: TaskSpec, classes: NameMatch, inputs: Inp
             "it was trained with other frozen weights than the task has now",
             "restore these, download its state_dict and let initial_weights return that",
         )
+    # `kind` is the kind of task, such as classification or regression.
     if old.kind != new.kind and not classes.is_same:
         raise CannotCarry(f"it is for {old.kind}, and the task is now for {new.kind}", "choose another version")
     if not (classes.is_same or classes.pairs):
@@ -130,7 +147,8 @@ def _refuse_other_model(old: TaskSpec, new: TaskSpec, shapes: Shapes, wanted: Sh
     name = next(name for name in wanted | shapes if shapes.get(name) != wanted.get(name))
     old_shape, new_shape = (list(one[name]) if name in one else "missing" for one in (shapes, wanted))
     remedy = "restore its layers" if old.model == new.model else f"return to model {old.model}"
-    # The task now has frozen weights, and the version has more trained ones: it may have trained the backbone, too.
+    # The task now has frozen weights (`constants`), and the version has more trained ones: it may have trained the
+    # backbone, too.
     if new.constants and shapes.keys() > wanted.keys():
         remedy = "if its backbone was tuned, train with tune_backbone again"
     elif old.x != new.x and match_inputs(old, new) is None:
@@ -141,7 +159,10 @@ def _refuse_other_model(old: TaskSpec, new: TaskSpec, shapes: Shapes, wanted: Sh
 
 
 def _describe(new: TaskSpec, classes: NameMatch, inputs: InputMatch | None, fresh: list[str]) -> Iterator[str]:
-    """Yield what is carried over, what starts fresh, and what is dropped."""
+    """Yield the notes for the user: what is carried over, what starts fresh, and what is dropped.
+
+    `fresh` names what starts fresh apart from new classes and inputs.
+    """
     word, words = ("class", "classes") if new.kind in ("classification", "detection") else ("label", "labels")
     kept: list[str] = []
     if len(classes.old) > 1:

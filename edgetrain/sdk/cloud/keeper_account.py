@@ -2,6 +2,10 @@
 
 The *mask keeper* decrypts the seeds of the clients' masks in secure aggregation, and returns only their sum. It can be
 deployed in another account than the operator's, and this module does that on one machine.
+
+`edgetrain up` calls `keeper_context`, with its option `--keeper-account`, before it deploys the application. An
+embedded cloud's *first account* (`FIRST`) is the operator's. `data_dir` is the cloud's folder, and `say` receives lines
+of progress. The *CDK context* has the settings with which the application is synthesised.
 """
 
 from collections.abc import Callable
@@ -19,12 +23,15 @@ KEEPER_FILE: Final = "keeper_account"
 
 
 def deploy_keeper(data_dir: Path, account: str, say: Callable[[str], None]) -> str:
-    """Deploy a mask keeper that the first account may call to an additional account, and return its ARN.
+    """Deploy a mask keeper to the additional `account`, and return the ARN of its function.
+
+    The keeper accepts calls from the first account.
 
     Raises:
         UsageError: the id is invalid, or is the first account's.
         DeploymentFailed: the stack did not deploy.
     """
+    # `prefix_of` returns the prefix for the stacks' names that the environment sets, if any.
     stack = prefix_of() + MASK_KEEPER
     # The setting `mask_keeper` has several forms. Here it is the id of the account that may call the keeper, and in the
     # operator's deployment it is the keeper's ARN (`keeper_context`).
@@ -37,7 +44,7 @@ def keeper_context(data_dir: Path, account: str | None, say: Callable[[str], Non
     """Deploy the mask keeper to its own account if it has one, and return the CDK context that names it.
 
     `account` is remembered, and None means the account chosen last. The first account's id moves the keeper back into
-    the application.
+    the application, and the context is then empty, as it is if no account was ever chosen.
 
     Raises:
         UsageError: the id is invalid.

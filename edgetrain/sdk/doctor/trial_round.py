@@ -1,6 +1,11 @@
 """Train one small round on a temporary task, and delete all that it has stored.
 
-The task and the run have the check's name.
+This is part of the *check* `edgetrain doctor --deployed`, and shows that a deployment can really train.
+`examination.py` calls `check_round`, and `leftovers.py` calls `delete_round`. The task, the run and the run's Step
+Functions execution all have the check's random `name`.
+
+A `Federation` gives access to the deployment's buckets (`data`, `runs`, `models`), its state table and its executions.
+A `Finding` is one line of the doctor's result: `ok`, `warn` or `fail`, with a topic, what was found, and a remedy.
 """
 
 import json
@@ -31,8 +36,9 @@ TOPIC: Final = "round"
 CLIENTS: Final = 2
 #: Guessing among the ten digits gives about 0.1.
 MIN_ACCURACY: Final = 0.5
-#: For the clients, and for the whole run with its cold starts.
+#: The round's deadline for the clients.
 ROUND_SECONDS: Final = 120
+#: How long the check waits for the whole run, with its functions' cold starts.
 RUN_SECONDS: Final = 600
 
 
@@ -60,6 +66,7 @@ def check_round(federation: Federation, name: str) -> Finding:
     if execution.status != "SUCCEEDED":
         remedy = "read `edgetrain logs`, and see docs/runbook.md#a-run-failed"
         return fail(TOPIC, f"{execution.error or execution.status}: {execution.cause}", remedy)
+    # The task is new, so the run has published version 1.
     manifest = read_record(federation.models, keys.model_file(name, 1, keys.MANIFEST_FILE), Manifest)
     accuracy = manifest.metrics["accuracy"]
     if accuracy < MIN_ACCURACY:
@@ -84,7 +91,10 @@ def _import_digits(federation: Federation, name: str) -> None:
 
 
 def _await_end(federation: Federation, name: str) -> Execution | None:
-    """Wait up to `RUN_SECONDS` for an execution to end, and return it. Return None if it does not exist."""
+    """Wait up to `RUN_SECONDS` for an execution to end, and return it, even if it is still running.
+
+    Return None if it does not exist.
+    """
     deadline = time.monotonic() + RUN_SECONDS
     while True:
         execution = federation.executions.named(name)
@@ -94,13 +104,15 @@ def _await_end(federation: Federation, name: str) -> Execution | None:
 
 
 def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
-    """Delete the task and the run of a check.
+    """Delete the task and the run of a check from the buckets and from the state table, whose `rows` are given.
 
-    A running execution is awaited, because a stop would not keep its functions from writing.
+    A running execution is first awaited, because a stop would not keep its functions from writing. It is stopped only
+    if it does not end in time.
     """
     execution = _await_end(federation, name)
     if execution is not None and execution.status == "RUNNING":
         federation.executions.stop(execution.arn, "the check has ended")
+    # The run has entries in the index of runs, and its own row.
     StoredRunIndex(rows, federation.state_table.runs).remove_only_run(name)
     rows.delete(row_keys.DYNAMO_RUNS, name)
     # The state table has a partition for each client, one for the only round, and one for the task's versions.
@@ -114,4 +126,5 @@ def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
         (federation.runs, keys.run_prefix(name)),
         (federation.data, keys.datasets_prefix(name)),
     ):
+        # Deleting by S3 version leaves no earlier version of an object behind.
         store.delete(list(store.versions(prefix)))

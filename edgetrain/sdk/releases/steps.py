@@ -1,4 +1,9 @@
-"""Compare the numbers of releases, and read the steps between them from the manual's page, which a wheel includes."""
+"""Compare the numbers of Edgetrain's releases, and read the steps of an upgrade from docs/upgrading.md.
+
+A *step* is something that an operator has to do or know when a deployment moves to a later release. `evidence.py` adds
+the steps to what it finds out about a deployment's release, for the doctor and the commands that upgrade. The wheel
+includes the page, so the manual and the commands show the same steps.
+"""
 
 import posixpath
 import re
@@ -12,6 +17,7 @@ PAGE: Final = bundled_file("docs/upgrading.md")
 # The page has a section such as `## From 0.6` for each release, in which each step is a line `- *Topic*: text`.
 SECTION: Final = re.compile(r"^## From (\d+\.\d+)\n(.*?)(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 STEP: Final = re.compile(r"^- \*([^*]+)\*: (.+)", re.MULTILINE)
+#: A Markdown link, with its words and its target as groups.
 LINK: Final = re.compile(r"\[([^\]]+)\]\(([^)]+)\)")
 
 
@@ -23,7 +29,10 @@ def parse_release(release: str) -> tuple[int, ...]:
 def list_steps(release: str) -> tuple[UpgradeStep, ...]:
     """Return the steps that an upgrade from a release needs, as plain text.
 
-    Raise `UsageError` if the page is missing.
+    They are those of the release's own section and of all later releases' sections, in the page's order.
+
+    Raises:
+        UsageError: the page cannot be read.
     """
     try:
         page = PAGE.read_text(encoding="utf-8")
@@ -43,5 +52,6 @@ def list_steps(release: str) -> tuple[UpgradeStep, ...]:
 def _spell_link(link: re.Match[str]) -> str:
     """Return a link's words, followed by its page's path in the repository."""
     words, target = link.groups()
+    # A target is relative to the page, which is in `docs/`.
     page = posixpath.normpath(f"docs/{target}")
     return f"{words} ({page})"

@@ -2,6 +2,11 @@
 
 Such a run can only train on devices, so StartRun fills in their number if the user has named none. The same is done
 here first, because the caller's other checks have to know who will train.
+
+`Deployment.plan`, `federate` and `evaluate`, and the setting of a schedule, call `use_task_devices` on the user's
+machine. A `WantedRun` has the fields that the user has set (`input`), and the same input with all defaults (`parsed`).
+An input's `cohort` says how many clients of each kind take part in a round, as in `{"device": 5}`. `session.federation`
+gives access to the deployment's buckets and state table.
 """
 
 import time
@@ -22,14 +27,18 @@ from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import find_record
 from edgetrain.storage.failures import code_of
 
-#: For so long after its enrolment, a device that has not asked for work may still be starting.
+#: For this many seconds after its enrolment, a device that has not asked for work may still be starting.
 STARTING_SECONDS: Final = 30
 
 
 def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
     """Return the run with the `cohort` that StartRun would give it, or has given it.
 
-    Raises as `add_task_devices` does.
+    The run is returned unchanged if it gets no devices in this way.
+
+    Raises:
+        InvalidRunInput: the input is invalid.
+        DataNotFound: only devices could train, and none of the task's may.
     """
     federation = session.federation
     parsed = wanted.parsed
@@ -39,6 +48,7 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
         cohort = record.fill_defaults(parsed).cohort
         devices = 0 if parsed.names_clients or cohort is None else cohort.device
     elif falls_to_devices(federation, parsed):
+        # The input names no clients, and the task has no imported data.
         if devices := _count_devices(session, parsed):
             session.reporter.note(
                 f"Task {parsed.task} has no imported data, so the run asks {counted(devices, 'device')} (--devices)."
@@ -51,11 +61,13 @@ def use_task_devices(session: Session, wanted: WantedRun) -> WantedRun:
 
 
 def _count_devices(session: Session, wanted: RunInput) -> int:
-    """Return the devices of a new run.
+    """Return the number of devices in each round of a new run, by the same function as StartRun.
 
-    If the caller may not read them, like the notebook instance, that is left to StartRun.
+    Return 0 if IAM does not let the caller read the devices, as on the SageMaker notebook instance. StartRun then fills
+    in the number.
     """
-    # Only these fields decide, and the input may name a strategy's file, which is not uploaded yet.
+    # Only these fields decide the number. The others are left out, because the input may name a strategy's file that is
+    # not uploaded yet.
     sizes = {"clients_per_round", "min_clients", "min_devices", "device_goal"}
     run_input = wanted.model_dump(include={"task", "rounds", "base_version", *sizes}, exclude_unset=True)
     try:
@@ -68,11 +80,16 @@ def _count_devices(session: Session, wanted: RunInput) -> int:
 
 
 def _wait_for_new_devices(session: Session, task: str) -> None:
-    """Wait until the devices that have just enrolled ask for the task's work, or have had the time for it."""
+    """Wait until each device that has just enrolled asks for the task's work, or its `STARTING_SECONDS` are over.
+
+    A device counts for a task only once it has asked for its work, which is called checking in. Without the wait, a run
+    that is started just after its devices would miss them.
+    """
     federation = session.federation
     now = time.time()
     # Device -> the time until which it is awaited.
     due: dict[str, float] = {}
+    # Sites are enrolled like devices. Of a large fleet, only the first rows are read.
     for row in islice(federation.enrolled(), limits.SAMPLED_DEVICES):
         if row.is_site or row.revoked_at:
             continue

@@ -1,4 +1,13 @@
-"""Invite sites, with the programs of their tasks."""
+"""Invite sites, with the programs of their tasks. The methods of `Sites` (`public.py`) call this for the operator.
+
+An *invitation* is a document that the operator gives to a site's owner, who creates the site from it. It has a code
+with which the site joins, the API's URL, and the public key of the mask keeper if there is one. For each task it has an
+`InvitedTask`: the checksum of its training `program`, which the owner approves, and its `task.json` (`spec`). Both are
+None if the task has no program yet.
+
+`session.federation` gives access to the deployment's buckets and its stacks' outputs, and `session.reporter` shows
+notes to the user.
+"""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -25,7 +34,7 @@ from edgetrain.tasks.registry import read_task_name
 
 
 def site_store(session: Session) -> SiteStore:
-    """Return the state table's rows of sites."""
+    """Return the store that reads and writes the sites' rows in the state table."""
     return SiteStore(TableRows(session.connection.client("dynamodb"), session.federation.outputs.ledger_table))
 
 
@@ -43,7 +52,15 @@ def invite(
     now: datetime,
     epsilon: float | None,
 ) -> Invitation:
-    """Create an invitation. Nothing is stored if an argument is invalid.
+    """Create an invitation, and store its code. Nothing is stored if an argument is invalid.
+
+    Args:
+        session: The operator's session.
+        name: The site's name.
+        account: The site's AWS account, or None for a site on a server.
+        tasks: The tasks that the site is to train, each as its name, its file or an object.
+        now: The time from which the invitation's expiry is counted.
+        epsilon: The privacy budget for each example that the operator proposes to the site, if any.
 
     Raises:
         UsageError: an argument is invalid, or a site with this name has joined.
@@ -59,6 +76,8 @@ def invite(
             "sites get their work from the API, which is not deployed", remedy="deploy the stack EdgetrainEdge"
         )
     invited = dict(prepare_task(session, task) for task in tasks)
+    # A task without a program can be written later: from the site's statistics of its tables, or, if the site is to
+    # have a privacy budget, from bounds of the columns that are public.
     for task in (task for task, offer in invited.items() if offer.program is None):
         how = (
             "The site can describe its tables"
@@ -66,11 +85,13 @@ def invite(
             else "`edgetrain tasks new` writes it from public bounds"
         )
         session.reporter.note(f"Task {task} has no program yet. {how}; its owner approves the program later.")
+    # The operator learns now what a task will not be able to do at a site with a privacy budget.
     for task, offer in invited.items():
         if offer.spec is not None and epsilon is not None:
             for sentence in describe_budget_needs(task, offer.spec):
                 session.reporter.note(sentence)
     connection = session.connection
+    # `publisher` is the deployment's signing key in KMS. Sites are enrolled like devices, so `devices` stores the code.
     publisher, devices = connect_publisher(connection)
     keeper = find_keeper(connection)
     invitations = Invitations(
@@ -86,14 +107,24 @@ def invite(
 
 
 def name_to_be(typed: str) -> str:
-    """Return a task's name by its name or file, which may not exist yet."""
+    """Return a task's name, given its name or file as the user has typed it.
+
+    A file that does not exist yet gives its own name without the ending.
+    """
     return Path(typed).stem if is_file(typed) and not from_home(typed).exists() else read_task_name(typed)
 
 
 def prepare_task(session: Session, task: "str | Path | Task") -> tuple[str, InvitedTask]:
-    """Return a task's name and its current program, which is built if necessary and possible."""
+    """Return a task's name, and the task as an invitation describes it.
+
+    Its program is first built and uploaded, if that is necessary and possible.
+
+    Raises:
+        UsageError: the name is invalid.
+    """
     federation = session.federation
     if isinstance(task, Task):
+        # A task that is given as an object may have no file, so the session remembers it by its name.
         session.imported[name := task.name] = task
         build_without_import(session, name, task)
     else:

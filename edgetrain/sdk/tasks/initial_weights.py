@@ -1,6 +1,10 @@
 """Draw a task's initial weights with a run's `initial_seed`, and store them for the run.
 
 This happens on the caller's machine, because it needs Keras or the task's own code, which the Lambda functions lack.
+
+`sdk/runs/starting.py` calls `store_seeded_weights` before it starts a new run that has such a seed. StartRun then finds
+the weights in ModelsBucket, under a key made from the task, its program and the seed. To *draw* weights is to run the
+model's random initialisation. A *trainer* is a task's own training code, in place of a Keras model.
 """
 
 from collections.abc import Callable, Mapping
@@ -26,19 +30,21 @@ from edgetrain.tasks.files.trainer_file import TrainerTask
 def store_seeded_weights(federation: Federation, name: str, task: Callable[[], Task], seed: int) -> None:
     """Store the initial weights for a seed with the current program of the task `name`.
 
-    If they are stored already, nothing is done, and `task` is not called.
+    `task` loads the task. If the weights are stored already, nothing is done, and it is not called.
 
     Raises:
         TaskChanged: the task's model is not that of the program.
         UsageError: the model has the same weights with every seed.
     """
+    # The index of a task's imported data leads to its program. An empty index serves a task without such data.
     index = find_index(federation.data, name) or DataIndex.without_data(name)
     program, spec = read_program(federation.models, index)
     key = keys.seeded_weights(name, program.program_id, seed)
     if federation.models.find(key) is not None:
         return
     # `task()` may return a stand-in from a cache, which has the task's attributes without its code. `real_task`
-    # executes the file.
+    # executes the file. `task_in_use` adds what the data define, such as the classes, and `with_model` selects the
+    # model from which the program was built.
     fitted = task_in_use(federation, real_task(task())).with_model(spec.model)
     drawn = (
         _initialise_trainer(fitted, seed)
@@ -62,12 +68,16 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
 
 
 def _initialise_trainer(task: TrainerTask, seed: int) -> Mapping[str, Float32]:
-    """Return the weights that travel. The frozen ones are the program's with every seed."""
+    """Return a trainer's initial weights, without the frozen ones, which are the program's with every seed."""
     whole, frozen = task.initial_weights(seed)
     return as_float32({name: array for name, array in whole.items() if name not in frozen})
 
 
 def _initialise_keras(task: Task, model: str, seed: int) -> Mapping[str, Float32]:
+    """Build the task's Keras model named `model` with a seed, and return the weights that its program trains.
+
+    TensorFlow's messages are suppressed, also those of its import, and the caller's random generators keep their state.
+    """
     with quiet(), random_state_kept():
         from edgetrain.tasks.compiler.exporting import seeded
         from edgetrain.tasks.compiler.variables import program_weights

@@ -3,6 +3,10 @@
 A route is a function from a `Request` to a `Response`, and knows nothing of Lambda or API Gateway. It refuses a request
 by raising `RequestRefused` with a code, whose HTTP status is in `refusals.py`. Input is read strictly: an unknown
 parameter or field is refused, so that a typo cannot go unnoticed.
+
+`deployment/handlers/route_entry.py` converts API Gateway's event into a `Request`, and the `Response` back. A
+*contract* is a pydantic model of a message. A route that returns a long list divides it into *pages*: each has a value
+`next`, which the caller sends back as a query parameter to get the following page.
 """
 
 import math
@@ -27,6 +31,7 @@ Message = TypeVar("Message", bound=Contract)
 
 #: More parameters than any route has; the parser counts them before it splits the query.
 MAX_PARAMETERS: Final = 20
+#: A whole number in a request: up to nine digits, without a sign.
 WHOLE: Final = re.compile(r"[0-9]{1,9}", re.ASCII)
 #: A number in JSON's notation.
 NUMBER: Final = re.compile(r"-?[0-9]{1,20}(?:\.[0-9]{1,400})?(?:[eE][+-]?[0-9]{1,4})?", re.ASCII)
@@ -35,12 +40,16 @@ NOT_OF_VALUES: Final = frozenset({"anyOf", "title", "description", "examples"})
 #: How much of an invalid value an error message shows.
 SHOWN_CHARACTERS: Final = 60
 
+#: The response header that names the version which has answered.
 MODEL_VERSION: Final = "X-Model-Version"
+#: The value of Cache-Control that forbids keeping a response.
 NO_STORE: Final = "no-store"
 #: The paths that a site may call. All others below `/device` are for devices.
 OF_SITES: Final = "/device/site/"
+#: The value of Cache-Control that lets a client keep a response, but makes it ask again before each use.
 REVALIDATE: Final = "no-cache"
-#: The variable of a function that records changes: the name of the state table.
+#: The environment variable with the state table's name. A function that has it records there the calls that change
+#: something.
 CHANGES_TABLE: Final = "CHANGES_TABLE"
 
 
@@ -122,6 +131,7 @@ def read_query(request: Request, kind: type[Message]) -> Message:
     """
     query = parameters(request, *kind.model_fields)
     try:
+        # A query has only texts, and strict validation converts none, so `_typed` converts the numbers first.
         return kind.model_validate({name: _typed(name, text, kind) for name, text in query.items()}, strict=True)
     except ValidationError as error:
         name = str(error.errors()[0]["loc"][0])
@@ -130,12 +140,15 @@ def read_query(request: Request, kind: type[Message]) -> Message:
 
 
 def refuse_next(last: str) -> RequestRefused:
-    """Return the error for a value of `next` that no page has given."""
+    """Return the error for the value `last` of the parameter `next`, if no page has given that value."""
     return _wrong(f"next is {shown(last)}: expected the value of next from a previous page")
 
 
 def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[list[Item], str | None]:
     """Return the page of items that follows the id `last`, and the value of `next` for the page after it.
+
+    `items` has all items by id, in the list's order, and a page has at most `size` of them. `last` is None for the
+    first page, and the returned `next` is None for the last one.
 
     Raises:
         RequestRefused: no item has this id.
@@ -151,7 +164,10 @@ def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[
 
 @cache
 def properties_of(kind: type[Contract]) -> dict[str, dict[str, Any]]:
-    """Return the schema of each field of a query, without null, which a query cannot express."""
+    """Return the schema of each field of a query, without null, which a query cannot express.
+
+    The API's OpenAPI description and the messages of `read_query` both use the result.
+    """
     properties = {}
     for name, schema in kind.model_json_schema()["properties"].items():
         # Pydantic writes `X | None` as `anyOf: [X, null]`.
@@ -188,7 +204,8 @@ def read_body(request: Request, kind: type[Message], most: int = limits.MESSAGE_
     """Parse the request's JSON body as a contract.
 
     Raises:
-        RequestRefused: it is too long, or not the expected JSON object; the message names the first wrong field.
+        RequestRefused: it has over `most` bytes, or is not the expected JSON object; the message names the first wrong
+            field.
     """
     check_size(request.body, most)
     try:
@@ -211,6 +228,7 @@ def check_size(body: bytes, most: int = limits.MESSAGE_BYTES) -> None:
 
 
 def _wrong(message: str) -> RequestRefused:
+    """Return the error for an invalid query."""
     return RequestRefused(message, code="parameter_invalid")
 
 
@@ -221,7 +239,8 @@ def _expected(known: tuple[str, ...]) -> str:
 def read_number(request: Request, header: str, least: int, most: int) -> float | None:
     """Return the number in a header, or None without that header.
 
-    Raises `RequestRefused` if it is not within the bounds.
+    Raises:
+        RequestRefused: the header is not a number from `least` to `most`.
     """
     if (text := request.headers.get(header.lower())) is None:
         return None

@@ -2,6 +2,11 @@
 
 This step of a central training follows ScoreModel, which has already decided whether the model may go live. It copies
 the job's files to the version's folder, writes the manifest, and passes that decision on to the state machine.
+
+The *job* is SageMaker's training job, which has left one archive in ModelsBucket. The *registry* is the task's numbered
+versions in that bucket. A version's *manifest* lists its files and metrics, and its *lineage* records where it came
+from. `stores` has the buckets (`data`, `runs`, `models`), the state table, and the CloudWatch metrics (`measures`).
+`training` is the training's stored record, and `scored` is ScoreModel's result.
 """
 
 import hashlib
@@ -43,10 +48,12 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     """
     training = read_training(stores, request.training_id)
     scored = read_record(stores.runs, keys.training_file(training.training_id, keys.SCORED_FILE), ScoredModel)
+    # A central training has no differential privacy, so data with a privacy budget must not get such a version.
     refuse_without_privacy(stores.state_table.privacy_budget(training.task), INSTEAD_OF_CENTRAL)
     version = stores.state_table.claim_version(training.task, training.training_id)
     with unpacked(stores, training) as trained:
         # The version gets the files at the top of the job's output, and the whole archive as one more file.
+        # `trained.listed` is the job's own description of that output.
         bodies = {
             entry.name: (trained.folder / entry.name).read_bytes()
             for entry in trained.listed.files
@@ -58,6 +65,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
         # `golden` is a self-test for devices. Only the jobs of earlier releases have written one.
         golden = trained.listed.golden
+        # Only a detector has this: the score below which a detection counts as doubtful.
         doubt_score = trained.listed.doubt_score
         # The job's own metrics only add to those that ScoreModel has measured on the exported model.
         measured = {name: value for name, value in trained.listed.metrics.items() if name not in scored.metrics}
@@ -79,9 +87,11 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     stores.measures.add("RegisterModelRegistered")
     goes_live = scored.is_good_enough
     why = scored.why
-    # Only a training that a schedule has started has terms.
+    # Only a training that a schedule has started has `release_terms`. With `has_stages`, its version first goes to
+    # devices in a roll-out, so the state machine must not promote it now.
     terms = training.input.release_terms
     awaits_stages = False
+    # Such a model was not found worse than the live one, but may only be promoted by hand.
     if scored.needs_person:
         why = add_promotion_command(why, training.task, version)
     elif goes_live and terms is not None and terms.has_stages:
@@ -104,7 +114,8 @@ def _complete_files(
     """Return the files that replace the job's `task.json` and `reference.json`; none if those are complete.
 
     The job lacks two things: what only the import knows about the data, and the decision thresholds that are `kept`
-    from an earlier version.
+    from an earlier version. `reference.json` has the histograms with which the version's inputs and answers are later
+    compared, to notice drift. `bodies` has the job's files by name.
     """
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
     complete = set_thresholds(complete_spec(spec, index), kept)
@@ -121,12 +132,14 @@ def _complete_files(
 
 
 def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes) -> FileEntry:
+    """Write a file of the version unless it exists, as after a retry, and return its entry for the manifest."""
     key = keys.model_file(task, version, name)
     stores.models.put_once(key, body)
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
 def _lineage(training: TrainingRecord) -> dict[str, str | int]:
+    """Return the entries of the lineage that say which training, data set and code have made the version."""
     lineage: dict[str, str | int] = {
         "architecture": "central",
         "training_id": training.training_id,

@@ -1,10 +1,13 @@
 """Measure the live version on a new version's test set, so that a promotion compares both on the same examples.
 
-`measure_both` does that. The other functions serve any version and examples that were stored or labelled for another
-one, whose classes and columns are matched by name.
+`measure_both` does that for a run's version and for `sdk/models/comparing.py`, and ScoreModel calls `measure_live`.
+Evaluations use the other functions, which serve any version and examples that were stored or labelled for another one.
+Classes and columns are then matched by name.
 
-Two `task.json` are involved: `model_spec` is that of the version that is measured,
-and `test_spec` that of the examples.
+Two `task.json` are involved: `model_spec` is that of the version that is measured, and `test_spec` that of the
+examples. A `Manifest` describes a published version, whose files are in `models`, which is ModelsBucket. `index`
+describes the import that has stored the test set. A *caveat* is a sentence for the user that limits what a result
+shows.
 """
 
 import math
@@ -74,13 +77,18 @@ def measure_by_names(
     Raises:
         NotComparable: the model's answers cannot be matched with these labels.
     """
+    # `kind` is the kind of task, and `steps` the shape of an example's positions or pixels if each has a label.
     if model_spec.kind != test_spec.kind or model_spec.steps != test_spec.steps:
         raise NotComparable("it answers in another form")
+    # `classes.added` are the labels that the examples have and the model lacks. A classifier is simply wrong on such
+    # examples, but a regression has no answer to measure.
     classes = match_classes(model_spec, test_spec)
     if classes.is_same:
         return measure_with(None)
     if test_spec.kind == "regression" and classes.added:
         raise NotComparable(f"it does not predict {listed(classes.added)}")
+    # `score` is the metric that decides a comparison. If it is a function of the task's own code, it works only with
+    # the classes of `test_spec`.
     if test_spec.kind != "detection" and test_spec.score in test_spec.own_metrics:
         raise NotComparable(f"the task's own metric {test_spec.score} is defined for other classes")
     measured = measure_with(dict(zip(model_spec.labels, classes.places, strict=True)))
@@ -89,6 +97,9 @@ def measure_by_names(
 
 def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_notes: Sequence[str]) -> Array:
     """Return stored examples exactly as the model would have encoded their raw input.
+
+    `x` is encoded for `test_spec`, and `import_notes` are the notes of its import. Two things may differ: the settings
+    of the kind of input, such as the channels of a log, or the columns of a table with their scales and categories.
 
     Raises:
         NotComparable: the stored examples lack the information for that.
@@ -111,8 +122,8 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
         raise NotComparable(
             f"it takes inputs of {_format_shape(model_spec)}, and the test set is stored as {_format_shape(test_spec)}"
         )
-    # An empty cell that the import has filled with the mean cannot be told from that value.
-    # Only its notes say whether there were any.
+    # An empty cell that the import has filled with the column's mean cannot be distinguished from a real cell with that
+    # value. Only the import's notes say whether there were any.
     has_unmarked_gaps = any(has_code(note, "unmarked_gaps") for note in import_notes)
     # Each doubt names rows for which the model's input cannot be rebuilt exactly from the stored numbers.
     for doubt in columns.inexact:
@@ -163,6 +174,7 @@ def measure_version(
         model_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
         if chosen is not None:
             model_spec = model_spec.with_thresholds(choose_thresholds(model_spec, chosen))
+        # A detector whose input is smaller than the stored images gets them as they are, and scales them itself.
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
         inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.read_notes())
         # `masked` means that padding in the inputs is left out of the metrics. It has nothing to do with secure
@@ -202,9 +214,9 @@ def measure_live(
     index: DataIndex,
     deadline: float = math.inf,
 ) -> LiveResult:
-    """Measure the live version like `measure_version`, but return an obstacle instead of raising it.
+    """Measure the live version like `measure_version`, but return the reason of `NotComparable` as an `obstacle`.
 
-    Its successor needs a decision even if the two cannot be compared.
+    The new version needs a decision even if the two cannot be compared. `live` is None if no version is live.
     """
     if live is None:
         return LiveResult()
@@ -229,6 +241,7 @@ def measure_both(
     """
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        # A test set is a safetensors file, like weights. The arrays share the memory of `test_set`.
         examples = weights.decode_as_views(test_set)
         x = examples["x"]
         y = examples[test_spec.y[0].name]

@@ -6,6 +6,16 @@ heading with the key figures. A section that does not apply is None, and is left
 There are two kinds of report. The one that a run stores at its end shows no single example, so that it can be kept when
 a client's data are erased. The one that `edgetrain report` writes on request also shows the worst examples. The code
 tells them apart by `images`, which is None for a stored report.
+
+WriteReport (`rounds/write_report.py`), the API, `edgetrain report` and simulations call `report`. The pages for central
+trainings and for comparisons share `document`, `figures` or `badges`.
+
+`RunFacts` has everything that is known of a run: its `record` (`run.json`, with the run's `input`), its `row` in the
+state table, its task's `spec`, the index of its `data`, and its closed `rounds`. `last` is the last measured round, or
+the best one if the run has published that. Its `verdict` says in sentences how good the model is. To *redact* the facts
+is to remove what a private run must not reveal. An *evaluation* is a run without rounds, which only measures a version.
+
+`element` builds an HTML element as `Markup`. It escapes plain text, flattens lists, and leaves out None.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -34,6 +44,7 @@ from edgetrain.server.reports.seen_images import ShownInput, select_images
 from edgetrain.server.reports.sites import sites
 from edgetrain.server.reports.style import STYLE, policy
 
+#: The sections in their order: each one's HTML id, and its title in the table of contents.
 CONTENTS: Final = {
     "verdict": verdict.TITLE,
     "worth": baselines.TITLE,
@@ -53,6 +64,7 @@ CONTENTS: Final = {
     "lineage": "Origin",
     "again": "Reproduce",
 }
+#: The content type of a stored report.
 HTML: Final = "text/html; charset=utf-8"
 # The style sheet's classes for the badges.
 GOOD = "good"
@@ -125,6 +137,7 @@ def _list_notes(notes: Sequence[str]) -> Markup:
 
 
 def _note_deletion(facts: RunFacts) -> Markup | None:
+    """Return a note if `edgetrain prune` has deleted the run, and otherwise None."""
     if (deleted_at := facts.row.deleted_at) is None:
         return None
     words = (
@@ -179,6 +192,7 @@ def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None)
 
 
 def _how_good(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
+    """Return the verdict's section. In a stored report, it lacks all fields that come from single examples."""
     judgement = facts.verdict
     if judgement is not None and images is None:
         judgement = drop_examples(judgement)
@@ -186,16 +200,22 @@ def _how_good(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Marku
 
 
 def _results_by_client(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
+    """Return the section with the results by client.
+
+    A stored report has to outlast the erasure of a client. So in place of the ranking of clients, it shows the command
+    that writes a report with it.
+    """
     is_withheld = images is None and not facts.record.input.sites  # an erasure does not concern sites
     command = work.command(f"edgetrain report {facts.run_id}") if is_withheld else None
     return client_tests.results_by_client(facts.verdict, facts.rounds, command, _locate_personal_models(facts))
 
 
 def _locate_personal_models(facts: RunFacts) -> list[Markup]:
-    """Return where the clients of a run with `personal` get their models."""
+    """Return a subsection on where clients get their personal models; nothing unless the input has `personal`."""
     run_input = facts.record.input
     if not run_input.personal:
         return []
+    # The clients are devices, unless the run has sites, or imported clients that Lambda `functions` train.
     where = "Each device makes its own with"
     command = "edgetrain device run --personal"
     if run_input.sites:
@@ -212,6 +232,8 @@ def _locate_personal_models(facts: RunFacts) -> list[Markup]:
 
 
 def _images(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> Markup | None:
+    """Return the section with the worst examples, or None if there are none to show."""
+    # `worst.quality` is an `Assessment` for any model but a detector, whose worst images are in `worst.pictures`.
     worst = facts.quality
     if worst is not None and isinstance(worst.quality, Assessment):
         if images is None:  # a stored report shows no single example
@@ -267,6 +289,7 @@ def badges(facts: RunFacts) -> list[Markup]:
 
 
 def _summarize_run(facts: RunFacts) -> str:
+    """Return the line below the title: the run's method, its rounds, its clients, and its start."""
     run_input = facts.record.input
     clients = f"{run_input.clients_per_round} of {len(facts.data.clients):,} clients in each round"
     if run_input.sites:
@@ -282,6 +305,7 @@ def _summarize_run(facts: RunFacts) -> str:
 
 
 def _failure(facts: RunFacts) -> Markup | None:
+    """Return the run's error and the round that it left unfinished, as far as it has these; otherwise None."""
     open_round = None if facts.status == "SUCCEEDED" else sections.open_round(facts)
     if facts.error is None:
         return open_round
@@ -324,6 +348,8 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     refused = facts.refused
     time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")
     cost = ("cost", numbers.dollars(dollars), "on AWS, by list prices")
+    # A run with DP-SGD has an epsilon for single examples. If a trainer, the task's own code, does the DP-SGD,
+    # Edgetrain has only its word for it.
     if facts.rounds and (per_example := compute_run_example_epsilon(facts.record, facts.rounds[-1].number)) is not None:
         note = "for each training example" if facts.record.trainer is None else AS_DECLARED
         shown.append(("epsilon per example", f"{per_example:.3g}", note))

@@ -2,6 +2,9 @@
 
 A `Verdict` has that judgement as sentences, with the results behind it: `quality` for a detector, and `assessment` for
 other models. This module only lays them out.
+
+`page.py` and `trainings/page.py` place the results in their pages. `element` builds an HTML element as `Markup`: it
+escapes plain text, flattens lists, and leaves out None.
 """
 
 from typing import Final
@@ -16,6 +19,7 @@ from edgetrain.server.reports.numbers import keep_numbers_whole
 from edgetrain.server.reports.sections import section, shown_of
 
 TITLE: Final = "How good it is"
+#: A detector's table has rows for at most this many classes, the worst ones.
 MAX_CLASSES: Final = 250
 
 
@@ -43,12 +47,17 @@ def how_good(verdict: Verdict | None) -> Markup | None:
 
 def _marked_up(sentence: str) -> list[str]:
     """Return the parts of a sentence, with those between backticks as code."""
+    # `keep_numbers_whole` prevents line breaks within a number. After the split, every second part was in backticks.
     parts = keep_numbers_whole(sentence).split("`")
     return [element("code", part) if number % 2 else part for number, part in enumerate(parts)]
 
 
 def _by_class(quality: Quality) -> Markup:
-    """Build a detector's table of found objects and wrong boxes by class, on test and on training images."""
+    """Build a detector's table of found objects and wrong boxes by class, on test and on training images.
+
+    A box is right if it has an object's class and overlaps it by at least one half. Only boxes from the score threshold
+    `min_score` on count. `quality.training` is None if the training images could not be measured.
+    """
     test = quality.test
     training = quality.training
     columns = ["class", "objects", "found", "boxes", "wrong"]
@@ -69,6 +78,7 @@ def _by_class(quality: Quality) -> Markup:
         caption + shown_of(len(test.classes), MAX_CLASSES),
         columns,
         [*rows, row("all classes", test, training)],
+        # These are the positions of the columns that hold numbers: all but the first.
         numbers=range(1, len(columns)),
     )
 

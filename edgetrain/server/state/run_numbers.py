@@ -2,6 +2,9 @@
 
 A *comparison* is a run without rounds that measures a new or the live version after a training. It gets no number of
 its own, but is listed under the run that *caused* it, which is recognised from the comparison's id.
+
+`run_index.py` stores the results, so that lists of runs can show them. A run's *place* (`RunPlace`) has its number and
+its comparisons. A `RunRow` is its row in the state table, whose `rounds` is 0 for a run that only measures.
 """
 
 import re
@@ -13,8 +16,9 @@ from edgetrain.contracts import Contract, Identifier, RunRow
 
 #: How much of a run's id is repeated in the ids of its comparisons. It leaves room for a hash and a suffix.
 RUN_CHARACTERS: Final = 48
-#: The ids that `measure_pair` gives. The prefix is the id of a schedule's attempt, or a run's id with a hash added.
-#: A final 2 marks the second try of a measurement.
+#: The ids that `measure_pair` (`comparison/measuring.py`) gives, such as `myrun-1a2b3c4d-live`. The `prefix` is either
+#: the id of a schedule's attempt, which is also that of its run, or the `beginning` of a run's id with a hash added. A
+#: final 2 marks the second try of a measurement.
 COMPARISON_ID: Final = re.compile(r"(?P<prefix>(?P<beginning>.+)-[0-9a-f]{8})-(new|live)2?")
 
 
@@ -40,10 +44,12 @@ def find_cause(row: RunRow, earlier: Mapping[str, RunPlace]) -> RunPlace | None:
     match = None if row.rounds else COMPARISON_ID.fullmatch(row.run_id)
     if match is None:
         return None
+    # The id does not show which of the two forms it has, so both are candidates.
     ids = [match["prefix"], match["beginning"]]
     if len(match["beginning"]) == RUN_CHARACTERS:  # the id may have been cut
         ids += (run_id for run_id in earlier if run_id.startswith(match["beginning"]))
     found = [earlier[run_id] for run_id in ids if run_id in earlier]
+    # A cause has the same task, and is not a comparison itself. If several runs fit, the newest one is taken.
     possible = [place for place in found if place.task == row.task and place.caused_by is None]
     return max(possible, key=lambda place: place.created_at, default=None)
 
@@ -55,7 +61,7 @@ def place_run(row: RunRow, number: int, cause: RunPlace | None = None) -> RunPla
 
 
 def add_comparison(cause: RunPlace, run_id: str) -> RunPlace:
-    """Return a run's place with one more comparison, unless it has that one."""
+    """Return the place `cause` with the comparison `run_id` added, unless it has that one."""
     if run_id in cause.comparisons:
         return cause
     return cause.model_copy(update={"comparisons": (*cause.comparisons, run_id)})

@@ -2,6 +2,11 @@
 
 A classifier's thresholds say from which probability it answers each class. They belong to a version, and take the place
 of the task's. A new training keeps those of its predecessor, unless its input names others.
+
+`inputs.py` calls `check_publish`, and `check_run` (`run.py`) calls `resolve_run_thresholds`, both before a run starts.
+A run without rounds (`is_evaluation`) only measures its base version. A `RunContext` reads what is stored in the
+deployment or the simulation. In `KeptThresholds`, `thresholds` has one number for each class, or is None if the run
+takes none from its input or from a predecessor.
 """
 
 from typing import Final
@@ -14,6 +19,7 @@ from edgetrain.models.evaluation.kept_thresholds import KeptThresholds, choose_p
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.validation.context import RunContext
 
+#: The remedy in messages that refuse `publish`.
 WITHOUT_MEASURING: Final = "`edgetrain models choose-thresholds`, which publishes such a version without measuring it"
 
 
@@ -31,12 +37,20 @@ def resolve_run_thresholds(
 
     They are those that the input names. Without any, a training keeps those of the live version or of its `base`.
 
+    Args:
+        context: Reads the stored versions.
+        wanted: The run's input.
+        index: The index of the run's data set.
+        base: The manifest of the run's base version, if it has one.
+        spec: The `task.json` with which the run trains or measures.
+
     Raises:
         InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover its new results.
     """
     if wanted.thresholds is None:
         return KeptThresholds() if wanted.is_evaluation else _keep_earlier_thresholds(context, wanted.task, base, spec)
-    if context.is_simulated:  # its baselines would be measured with the task's
+    # A simulation's baselines would be measured with the task's thresholds, and so could not be compared.
+    if context.is_simulated:
         raise InvalidRunInput("thresholds: expected none in a simulation's input: set them in the task")
     # Imported here, so that other runs start without NumPy.
     from edgetrain.common.decisions import move_thresholds
@@ -69,5 +83,5 @@ def _keep_earlier_thresholds(context: RunContext, task: str, base: Manifest | No
 
 
 def _read_own_spec(context: RunContext, base: Manifest) -> TaskSpec:
-    # This is the `task.json` that was published with the version, which may be older than the task's.
+    """Return the `task.json` that was published with a version, which may be older than the task's."""
     return context.spec(next(entry for entry in base.files if entry.name == keys.SPEC_FILE))

@@ -14,6 +14,22 @@ A tally begins with the number of examples and of rows. The *parts* that the tas
 
 A forecast's tally always has the sums for its constant and its naive answers. That of a model with several heads has
 those for the constant answer of each.
+
+Sites and devices call `tally_of`. The server checks their tallies with `contradiction_in`, and reads their sum with
+`metrics_of` and `assess_tally` (`server/rounds/reported_metrics.py`). `metrics_on`, `counted_metrics` and `assess_on`
+measure examples that are at hand, and use a tally only if the task needs one. Further terms:
+
+- `spec` is the task's `task.json`, and a `Program` runs its model. A `SelfTrainingProgram` wraps a *trainer*, a user's
+  own training code. A trainer may return its answers (`spec.predicts`), and may have its *own data*, which only it
+  reads (`spec.reads_own_data`) or even counts (`spec.counts_own_data`).
+- *Rows* are what a metric averages over: the examples, or their *steps* (positions in a sequence, or pixels) if each
+  has a label. Steps that are padding do not count.
+- `Tested` has a model's answers with their labels and loss, and a `Sample` offers them to the parts for counting.
+- A metric's *recipe* is its `Part` and the `Formula` that computes it from that part's sum. A sum of real numbers is
+  stored in fixed point, as several integer *digits*.
+- *Heads* are the outputs of a model with several. A *naive answer* is a simple forecast that the model has to beat.
+- An `Assessment` has the detailed results behind a verdict, such as the counts of each class and the baseline.
+- With `only_defined`, a metric that would divide by 0 is left out, instead of getting a default value.
 """
 
 import math
@@ -66,23 +82,28 @@ from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
 Tally = npt.NDArray[np.int64]
-#: The positions of the number of examples, of the number of rows, and of the first part.
-#: Rows are the examples, or their steps that are not padding.
+#: The positions in a tally of the number of examples, of the number of rows, and of the first part. `HEAD` is thus the
+#: length of its header, and has nothing to do with the heads of a model.
 EXAMPLES, ROWS, HEAD = range(3)
 #: Bins of a histogram of scores. A metric whose histograms would get fewer than MIN_BINS is left out.
 MAX_BINS: Final = 1024
 MIN_BINS: Final = 64
-#: More than all clients of a sum can have.
+#: A tally or a sum of tallies that counts more examples than this is taken to be false.
 MAX_EXAMPLES: Final = 2**31
-#: A share that was computed in float32 may be beyond its range by this much.
+#: A metric from 0 to 1 that was computed in float32 may be outside that range by this much.
 ROUNDING: Final = 1e-4
-#: The most numbers that the counts for a constant box take.
+#: The most numbers of a tally that the counts for a detector's baseline take. That baseline answers the same box for
+#: every image.
 CONSTANT_NUMBERS: Final = limits.TALLY_NUMBERS // 4
 
 
 @dataclass(frozen=True)
 class _Layout:
-    """The `parts` of a task's tallies by name, and for each metric its part and its formula."""
+    """The layout of a task's tallies.
+
+    `parts` has the parts by name, in their order in a tally. `metrics` has each metric's part and formula; several
+    metrics may share a part. `bins` is the number of bins of every histogram.
+    """
 
     parts: Mapping[str, Part]
     metrics: Mapping[str, tuple[Part, Formula]]
@@ -147,6 +168,8 @@ def tally_of(
                 begin = int(tally[ROWS])
                 inputs = x[begin : begin + len(piece.labels)] if isinstance(x, np.ndarray) else None
                 _count(tally, layout, Sample(program.spec, piece, x=inputs), reported)
+        # Without predictions, no rows were counted, and each example is one row. A mean that the trainer has reported
+        # is stored as its sum over the rows, so that clients are weighted by their rows.
         rows = int(tally[ROWS]) if program.spec.predicts else examples
         tally[ROWS] = rows
         for part, place in layout.places():
@@ -159,7 +182,10 @@ def tally_of(
 
 
 def tally_answers(spec: TaskSpec, pieces: Iterable[Tested], examples: int) -> Tally:
-    """Return the detailed tally of the answers for this many examples. Raises as `tally_of` does."""
+    """Return the detailed tally of answers that the caller has computed, in pieces, for this many examples.
+
+    Raises as `tally_of` does.
+    """
     layout = _layout_of(spec, constant_box=False, detailed=True)
     tally = np.zeros(layout.size, np.int64)
     for piece in pieces:
@@ -169,7 +195,7 @@ def tally_answers(spec: TaskSpec, pieces: Iterable[Tested], examples: int) -> Ta
 
 
 def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str] = ()) -> None:
-    """Add a sample to a tally, except to the parts whose values are `given` in another way."""
+    """Add a sample to a tally, in place. The parts named in `given` are skipped, because the caller fills them."""
     advice = sample.spec.rate_advice
     if not np.isfinite(sample.answers).all():
         raise ModelDiverged(f"some of the model's answers are not finite{advice}")
@@ -213,7 +239,7 @@ def metrics_on(
     *,
     only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return what `evaluate` does.
+    """Return a model's metrics on these examples, as `evaluation.evaluate` does.
 
     A trainer's own data are measured by their tally, because its answers may not fit into memory.
     """
@@ -233,9 +259,9 @@ def counted_metrics(
 
 
 def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:
-    """Return why no test examples can have this tally or sum of tallies, or None.
+    """Return why no test examples can have this tally or sum of tallies, or None if it is possible.
 
-    A lie that is plausible goes unnoticed.
+    This catches faulty clients. A false tally that is plausible goes unnoticed.
     """
     if not 0 <= tally[EXAMPLES] <= MAX_EXAMPLES or tally[ROWS] < 0:
         return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
@@ -253,9 +279,10 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
 
 
 def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> Thresholds | None:
-    """Return a detector's thresholds from a tally or a sum of tallies, to the precision of a histogram's bin.
+    """Return a detector's score thresholds from a tally or a sum of tallies, to the precision of a histogram's bin.
 
-    None: it is not a detector, its histograms do not fit into a tally, or no detection was right.
+    They are the score from which a detection is reported, and the score below which it is doubtful. The result is None
+    if the model is not a detector, its histograms do not fit into a tally, or no detection was right.
 
     Raises:
         DataInvalid: it is not a tally of this task.
@@ -267,9 +294,10 @@ def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -
 
 
 def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box: bool = False) -> Findings | None:
-    """Return what a detector's threshold gives in a tally or a sum of tallies, within a histogram's bin.
+    """Return a detector's numbers of objects, and of right and wrong boxes, at the score threshold `min_score`.
 
-    None: it is not a detector, its histograms do not fit into a tally, or it has no images.
+    They come from a tally or a sum of tallies, to the precision of a histogram's bin. The result is None if the model
+    is not a detector, its histograms do not fit into a tally, or the tally has no images.
 
     Raises:
         DataInvalid: it is not a tally of this task.
@@ -283,9 +311,10 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
 
 
 def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
-    """Return what a tally or a sum of tallies shows about a model that is no detector.
+    """Return what a tally or a sum of tallies shows about a model that is not a detector.
 
-    Only some metrics need counts for each label.
+    It has results by class only if the tally is `detailed`, or one of the task's metrics needs the counts of each
+    class.
 
     Raises:
         DataInvalid: it is not a tally of this task.
@@ -294,6 +323,7 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     rows = int(tally[ROWS])
     known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
     by_head = {}
+    # Each head with labels is assessed like a separate model. Its rows are its steps in all examples.
     for head in filter(lambda one: one.has_loss, spec.heads):
         head_spec = describe_as_task(spec, head)
         of_head = assess_metrics(head_spec, {}, examples_of(tally))
@@ -304,7 +334,12 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
 
 
 def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
-    """Add what follows from the parts of a tally with this many rows."""
+    """Return the assessment `known` with what follows from the parts of a tally that has this many rows.
+
+    The part `naive` has the errors of a forecast's naive answers. `labels` [3, labels] has each label's right answers,
+    its examples, and how often it was answered. `moments` has the sums from which the errors of each predicted number
+    follow.
+    """
     if "naive" in sums:
         known = known.model_copy(update={"naive": read_naive_errors(name_naive_forecasts(spec), sums["naive"], rows)})
     if "labels" in sums and spec.labels:
@@ -318,7 +353,8 @@ def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], r
 def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
     """Add what a classifier's histograms of scores show, if the tally has any.
 
-    They can show a class whose probabilities are shifted, and for two classes what other thresholds would find.
+    The histograms can show a class whose probabilities are too high or too low on average (`miscalibration`). For two
+    classes they also show the finds and false alarms that other thresholds would give (`trades`).
     """
     is_binary = len(spec.labels) == 2
     # With two classes only the second is counted, so the pooled histograms are the same as its own.
@@ -362,7 +398,8 @@ def assess_on(
 ) -> Assessment:
     """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`.
 
-    `clients` has each example's client if whole clients are tested, and `owners` its name for the results by client.
+    If whole clients are the test set, `clients` has a number for each example's client, and intervals are computed over
+    clients. `owners` has the name of each example's client, for the results by client.
     """
     if program.spec.reads_own_data:
         return assess_tally(program.spec, tally_of(program, weights, x, y, detailed=True), detailed=True)
@@ -378,14 +415,17 @@ def assess_on(
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:
-    """Return a tally with this sum over its rows, for a metric that is a mean."""
+    """Return a copy of a tally in which a metric that is a mean has the sum `total` over all rows.
+
+    `noisy_tallies.py` stores a count with noise in this way, and reads it with `mean_in`.
+    """
     changed = tally.copy()
     changed[_place_of(spec, metric)] = counted_mean(total, 1)
     return changed
 
 
 def mean_in(spec: TaskSpec, tally: Tally, metric: str, rows: int) -> float:
-    """Return such a metric's mean over this many rows, or NaN."""
+    """Return the value of a metric that is a mean: its sum in the tally divided by `rows`, or NaN if it has none."""
     # The recipe's second item is its formula, whose last argument is `only_defined`.
     return recipe_of(spec, metric)[1](tally[_place_of(spec, metric)], rows, False)
 
@@ -396,6 +436,7 @@ def examples_of(tally: Tally) -> int:
 
 
 def _place_of(spec: TaskSpec, metric: str) -> slice:
+    """Return the place of a metric's part in a tally that is not detailed and has no constant box."""
     name = recipe_of(spec, metric)[0].name
     return next(place for part, place in _layout_of(spec, constant_box=False).places() if part.name == name)
 
@@ -422,7 +463,8 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name] = part
             metrics[metric] = (part, formula)
-    # After the metrics come the parts for the baselines: of each head, of a detector, and of a forecast.
+    # After the metrics come the parts for the baselines: of each head, of a detector, and of a forecast. A forecast's
+    # are added without a check of the room.
     for part in list_verdict_parts(spec):
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name] = part
@@ -435,6 +477,7 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
     if names := name_naive_forecasts(spec):
         moments, _ = recipe_of(spec, "r2_score")
         parts |= {part.name: part for part in (moments, make_naive_part(names))}
+    # With 0 bins, `_size` counts only the numbers outside the histograms.
     histograms = sum(part.histograms for part in parts.values())
     bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
     # This part is added after the bins are fixed, so it changes no metric. It may exceed the limit, because a detailed
@@ -446,4 +489,5 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
 
 
 def _size(parts: Collection[Part], bins: int) -> int:
+    """Return the length of a tally with these parts, if each histogram has this many bins."""
     return HEAD + sum(part.size(bins) for part in parts)

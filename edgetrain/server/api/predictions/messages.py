@@ -1,4 +1,10 @@
-"""The query, the request and the responses of the routes for predictions."""
+"""The query, the request and the responses of the routes for predictions.
+
+`make_predictions.py` reads a `PredictionQuery`, and `served_tasks.py` uses the `Served...` classes. A task is *served*
+if it has a live version. An *instance* is one input of a request, such as a table's row or an image.
+
+The classes' docstrings and the fields' descriptions are published in the API's OpenAPI description.
+"""
 
 from typing import Any, Literal
 
@@ -22,6 +28,7 @@ class _ModelQuery(Contract):
     )
 
 
+# `ReadingQuery` has the options that say how a table is written, such as the order of its dates.
 # Pydantic puts the fields of the last base first, so the API's description begins with `task`.
 class PredictionQuery(ReadingQuery, _ModelQuery):
     """`POST /predictions`."""
@@ -42,6 +49,7 @@ class PredictionQuery(ReadingQuery, _ModelQuery):
     count: Literal["no"] | None = Field(default=None, description="Leave a test request out of the monitoring")
 
 
+# This class only documents the JSON body. The API passes a body on unparsed, and the endpoint reads it.
 class PredictionRequest(Contract):
     """The input of a model. `GET /predictions/{task}` describes an instance."""
 
@@ -56,6 +64,7 @@ class PredictionRequest(Contract):
 class ServedTaskQuery(Contract):
     """`GET /predictions/{task}`."""
 
+    # A page that was loaded before an upgrade does not list `thresholds`, and is refused for a version that has them.
     features: str | None = Field(
         default=None,
         max_length=200,
@@ -70,6 +79,7 @@ class ServedTaskEntry(Contract):
     task: Identifier
     title: str
     version: int = Field(description="The live version.")
+    # `kind` is the kind of task, such as classification. `takes` names its kind of input, such as `rows`.
     kind: Kind
     takes: Takes
 
@@ -80,6 +90,7 @@ class ServedTasks(Contract):
     tasks: tuple[ServedTaskEntry, ...]
 
 
+# `ModelInterface` has what callers depend on, such as the model's columns and classes.
 class ServedTask(ModelInterface):
     """The input and the answers of a task's live version."""
 

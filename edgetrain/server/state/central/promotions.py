@@ -1,10 +1,15 @@
 """Promotion: change the version of a task that endpoints serve (docs/adr/0008).
 
-Promoting an earlier version rolls back.
+The containers of SageMaker's endpoints follow the *pointer* `models/<task>/served.json` in ModelsBucket, which names
+the live version. Promoting an earlier version rolls back. A promotion has three steps, which `promoting.py` and the
+state machines' functions put together:
 
-Containers follow the pointer `models/<task>/served.json`. So a promotion tests the version,
-and then writes the pointer, on condition that no other process has changed it meanwhile.
-Every function may be called twice, also concurrently: work that is done already is accepted.
+1. `standing` reads the pointer.
+2. `test` lets the endpoint run the version's *self-test*: a stored input with the answer that its model has to give.
+3. `point` writes the pointer, on condition that no other process has changed it since step 1.
+
+Every function may be called twice, also concurrently: work that is done already is accepted. A `Manifest` describes a
+published version. *Earlier releases* are those of Edgetrain.
 """
 
 import hashlib
@@ -30,24 +35,25 @@ if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
     from mypy_boto3_sagemaker import SageMakerClient
 
-#: Earlier releases promoted by new endpoint configurations, named with this much of the endpoint's name,
-#: the version and eight digits.
+#: Earlier releases promoted by creating an endpoint configuration. Its name has at most this many characters of the
+#: endpoint's name, followed by `OURS`: the version and eight hexadecimal digits.
 ENDPOINT_CHARACTERS: Final = 42
 OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
-#: The errors of an endpoint that is starting, loading, or full of other requests.
+#: The codes of `ServiceBusy` for an endpoint that is starting, loading a model, or full of other requests.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
-#: A full endpoint has room only for moments, so it is asked often: at least this many times, and for this many seconds.
+#: A full endpoint has room only for moments, so a test is retried often, with short pauses. It is given up only after
+#: both `MIN_TRIES` attempts and `PATIENCE_SECONDS`.
 MIN_TRIES: Final = 5
 PATIENCE_SECONDS: Final = 15
 PAUSE_SECONDS: Final = 0.25
-#: The metadata of a pointer that names the version which it replaced.
-#: Containers of earlier releases would refuse a new field.
+#: The key in a pointer's S3 metadata that names the version which it replaced. This is not in the pointer's content,
+#: because containers of earlier releases would refuse a new field.
 PREVIOUS: Final = "previous-version"
 
 
 @dataclass(frozen=True)
 class _Pointer:
-    """The pointer in S3: its content, and the ETag for conditional writes."""
+    """The pointer in S3: its content, the ETag for conditional writes, and the metadata `PREVIOUS`."""
 
     body: str
     etag: str
@@ -60,19 +66,19 @@ class _Pointer:
 
 @dataclass(frozen=True)
 class Promotions:
-    """Promotes versions in one deployment."""
+    """Promotes versions in one deployment. `bucket` is the name of its ModelsBucket."""
 
     s3: "S3Client"
     bucket: str
     sleep: Callable[[float], None] = time.sleep
 
     def standing(self, task: str) -> str | None:
-        """Return the pointer's content, or None."""
+        """Return the pointer's present content, to pass to `point` later; None if the task has no pointer."""
         pointer = self._read(task)
         return None if pointer is None else pointer.body
 
     def read_previous(self, task: str) -> int | None:
-        """Return the version that the last promotion replaced. Earlier releases did not record it."""
+        """Return the version that the last promotion replaced; None if there was none, or if it was not recorded."""
         pointer = self._read(task)
         return None if pointer is None or pointer.previous is None else int(pointer.previous)
 
@@ -122,6 +128,8 @@ class Promotions:
             manifest_sha256=hashlib.sha256(body).hexdigest(),
             promoted_at=datetime.now(UTC).isoformat(timespec="seconds"),
         )
+        # If the pointer already names this version, a retry or a concurrent call has done the work. Otherwise `before`
+        # detects a change until now, and the ETag in `_write` one between this read and the write.
         current = self._read(manifest.task)
         is_done = current is not None and current.version == manifest.version
         is_unchanged = (None if current is None else current.body) == before
@@ -132,6 +140,7 @@ class Promotions:
         self.sleep(limits.POINTER_SECONDS)
 
     def _read(self, task: str) -> _Pointer | None:
+        """Return the pointer, or None. `translated` turns AWS's errors into `ObjectNotFound` and `TransientError`."""
         try:
             with translated(f"the pointer of {task}"):
                 reply = self.s3.get_object(Bucket=self.bucket, Key=keys.served_pointer(task))
@@ -166,7 +175,10 @@ class Promotions:
 
 
 def promoted_configs(sagemaker: "SageMakerClient", endpoint: str) -> list[str]:
-    """Return the names of the configurations that promotions of earlier releases created for an endpoint."""
+    """Return the names of the configurations that promotions of earlier releases created for an endpoint.
+
+    No stack owns them, so `edgetrain remove` finds them with this function (`sdk/cloud/retained.py`).
+    """
     prefix = _prefix(endpoint)
     pages = sagemaker.get_paginator("list_endpoint_configs").paginate(NameContains=prefix)
     names = (config["EndpointConfigName"] for page in pages for config in page["EndpointConfigs"])
