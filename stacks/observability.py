@@ -1,4 +1,9 @@
-"""Monitoring of the application: alarms, the dashboard, and the alarms' recipients.
+"""The stack EdgetrainObservability: alarms, the dashboard, and the alarms' recipients.
+
+`application.py` creates it after the stacks that it watches: `federated` with the state machine of runs, `central` with
+that of central trainings, `edge` with the API, and `endpoints`, which is None in a deployment without SageMaker
+endpoints. This file collects the names of their resources. `constructs/alarms.py` and `constructs/dashboard.py` decide
+what is watched.
 
 This stack can be deleted at any time.
 """
@@ -36,7 +41,8 @@ EMAIL: Final = re.compile(r"[^@\s,]{1,64}@[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+")
 
 @dataclass(frozen=True, kw_only=True)
 class ObservabilitySettings:
-    """The alarms' recipients: `-c alarm_topic_arn=ARN`, or `-c alarm_email=ADDRESS` (with a new topic).
+    """The alarms' recipients: `-c alarm_topic_arn=ARN`, or `-c alarm_email=ADDRESS` (with a new SNS topic).
+
     By default there are none.
     """
 
@@ -45,7 +51,7 @@ class ObservabilitySettings:
 
     @classmethod
     def of(cls, node: Node) -> Self:
-        """Read the context.
+        """Read the settings from the CDK context, which has the values of `-c`.
 
         Raises:
             UsageError: a value is invalid; the message names it and what is expected.
@@ -61,9 +67,12 @@ class ObservabilitySettings:
 
 
 class ObservabilityStack(Stack):
-    """Alarms and a dashboard for the other stacks, with weak references to them, so that they can change independently.
+    """Alarms and a dashboard for the other stacks.
 
-    Outputs: `Dashboard`, its name; `AlarmTopicArn`, if an address was given.
+    It reads the names of their resources from Systems Manager parameters (`references.py`). CloudFormation's exports
+    would keep those stacks from replacing a resource while this one uses it.
+
+    Outputs: `Dashboard`, its name; `AlarmTopicArn`, if an email address was given.
     """
 
     def __init__(
@@ -103,7 +112,10 @@ class ObservabilityStack(Stack):
     def _look_up(
         self, source: FederatedStack | CentralStack | EdgeStack, caller: str
     ) -> tuple[dict[str, MonitoredFunction], str]:
-        """Look up the names of another stack's functions, and of `caller`: their state machine's ARN or API's id.
+        """Return references to another stack's Lambda functions, and to what calls them, for use in this stack.
+
+        `caller` is the ARN of that stack's state machine, or the id of its API. It is looked up together with the
+        functions, because `look_up` may be called only once for each pair of stacks.
 
         Returns:
             The functions by state or route, and the value that this stack uses in place of `caller`.
@@ -122,10 +134,11 @@ class ObservabilityStack(Stack):
             return sns.Topic.from_topic_arn(self, "Topic", settings.alarm_topic_arn)
         if settings.alarm_email is None:
             return None
-        # CloudWatch cannot publish to a topic that is encrypted with the key aws/sns.
+        # The topic is not encrypted, because CloudWatch cannot publish to one that is encrypted with the key aws/sns.
         # Messages contain little more than an alarm's name.
         topic = sns.Topic(self, "AlarmTopic", enforce_ssl=True)
-        # A custom policy replaces SNS's default one, which lets the account's alarms publish.
+        # `enforce_ssl` gives the topic a policy. That replaces SNS's default one, which lets the account's alarms
+        # publish, so they have to be allowed again.
         alarms = self.format_arn(
             service="cloudwatch", resource="alarm", resource_name="*", arn_format=ArnFormat.COLON_RESOURCE_NAME
         )

@@ -1,7 +1,14 @@
-"""Event patterns, which select the events of a rule.
+"""Event patterns, which select the events of a rule in the embedded cloud's EventBridge.
 
-https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-event-patterns.html.
-A pattern is parsed once, and errors and unsupported parts are reported then.
+https://docs.aws.amazon.com/eventbridge/latest/userguide/eb-event-patterns.html
+
+A pattern is JSON with the same nesting as an event, and a list of conditions in place of each value, as in `{"detail":
+{"status": ["FAILED", {"prefix": "TIMED"}]}}`. `read_pattern` parses it once into a tree, and reports errors and
+unsupported parts then. An object becomes a `Pattern`, a list becomes `Values`, and each condition a `Test`. The bus
+then calls `Pattern.matches` for each event.
+
+In the parsing functions, `written` is a part of the pattern's JSON, `wanted` the argument of a comparison, and `where`
+the name of that part for error messages.
 """
 
 import ipaddress
@@ -37,8 +44,9 @@ class Node(Protocol):
 
 @dataclass(frozen=True)
 class Values:
-    """The end of a path. At least one test must match one of the values there.
-    `if_absent`: having no value matches, too.
+    """A leaf of a pattern: the conditions for one field. At least one test must match one of the field's values.
+
+    With `if_absent`, a field that has no value matches too.
     """
 
     tests: tuple[Test, ...]
@@ -62,6 +70,7 @@ class Pattern:
         """Return whether an event, or an object in it, matches. In a list, a single object must match completely."""
         if isinstance(value, list) and value:
             return any(self.matches(element) for element in value)
+        # Anything but an object has no fields. It can still match if the pattern only asks for absent ones.
         here = value if isinstance(value, Mapping) else {}
         if self.alternatives and not any(alternative.matches(here) for alternative in self.alternatives):
             return False
@@ -83,6 +92,7 @@ def read_pattern(text: str) -> Pattern:
 
 
 def _pattern(written: Any, where: str) -> Pattern:
+    """Parse an object of a pattern."""
     if not isinstance(written, dict) or not written:
         raise PatternInvalid(f"{where} must be an object that is not empty")
     fields: dict[str, Node] = {}
@@ -96,6 +106,7 @@ def _pattern(written: Any, where: str) -> Pattern:
 
 
 def _values(written: list[Any], where: str) -> Values:
+    """Parse a field's list of conditions. Each is a filter, or a plain value that must be equal."""
     if not written:
         raise PatternInvalid(f"{where!r} is an empty list")
     tests = []
@@ -129,6 +140,7 @@ def _filter(written: dict[str, Any]) -> Test:
 
 def _about_text(name: str, wanted: Any) -> Test:
     """Parse a comparison of strings."""
+    # A prefix or a suffix may be wrapped, as in `{"prefix": {"equals-ignore-case": "a"}}`.
     ignores_case = isinstance(wanted, dict) and list(wanted) == ["equals-ignore-case"] and name in {"prefix", "suffix"}
     text = wanted["equals-ignore-case"] if ignores_case else wanted
     if name not in {"prefix", "suffix", "equals-ignore-case", "wildcard"}:
@@ -161,6 +173,7 @@ def _anything_but(wanted: Any) -> Test:
 
 
 def _numeric(wanted: Any) -> Test:
+    """Parse `numeric`: a list of operators and limits, such as `[">", 0, "<=", 5]`, which must all hold."""
     if not isinstance(wanted, list) or not wanted or len(wanted) % 2:
         raise PatternInvalid('\'numeric\' must be a list such as [">", 0, "<=", 5]')
     pairs = list(zip(wanted[::2], wanted[1::2], strict=True))
@@ -175,6 +188,7 @@ def _numeric(wanted: Any) -> Test:
 
 
 def _within(wanted: Any) -> Test:
+    """Parse `cidr`: the value must be an IP address in this network."""
     try:
         network = ipaddress.ip_network(wanted, strict=False)
     except ValueError as error:

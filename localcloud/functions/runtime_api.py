@@ -1,8 +1,11 @@
 """The Lambda Runtime API for one function process: HTTP/1.1 on a separate loopback port.
 
-There is no thread and nothing blocks:
-the thread that runs the invocation polls the sockets and calls this module when data arrives.
-Separate ports, and request ids that only one process knows, isolate functions from each other.
+The *runtime client* is the loop in a function's process that calls the handler. It asks this server for the next event,
+waits until the reply brings one, and then posts the handler's response or error. `process.py` creates a `RuntimeApi`
+for each process, and decides how to answer each `Call`. This module only speaks HTTP.
+
+It has no thread, and reading never blocks: the thread that runs the invocation polls the sockets, and calls this module
+when data arrives. Separate ports, and request ids that only one process knows, isolate functions from each other.
 """
 
 import contextlib
@@ -16,11 +19,14 @@ from localcloud import limits
 
 #: The version of the Runtime API.
 PREFIX: Final = "/2018-06-01/runtime"
+#: The limit for a request's head: its first line and its headers.
 HEADER_BYTES: Final = 2 * limits.MIB  # an error's X-Ray cause is sent in a header
+#: The most bytes that one read takes from a socket.
 RECEIVE_BYTES: Final = 256 * limits.KIB
 #: A runtime client that does not read its event in this time is stuck; the invocation's own timeout handles it.
 SEND_SECONDS: Final = 5.0
 REASONS: Final = {200: "OK", 202: "Accepted", 400: "Bad Request", 404: "Not Found"}
+#: The interim response for a client that waits for permission to send its body (`Expect: 100-continue`).
 CONTINUE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
 
 
@@ -41,7 +47,7 @@ class Call:
         return self.method == "GET" and self.path == f"{PREFIX}/invocation/next"
 
     def is_answer(self, request_id: str, kind: str) -> bool:
-        """Return whether this is the `response` or the `error` of this invocation."""
+        """Return whether this posts the result of the invocation `request_id`. `kind` is `response` or `error`."""
         return self.method == "POST" and self.path == f"{PREFIX}/invocation/{request_id}/{kind}"
 
     @property
@@ -110,6 +116,7 @@ class Connection:
         self.socket.close()
 
     def _send(self, message: bytes) -> None:
+        """Send all bytes. If they do not fit into the socket's buffer, wait up to `SEND_SECONDS` for the client."""
         try:
             sent = self.socket.send(message)
         except BlockingIOError:
@@ -136,6 +143,7 @@ class Connection:
         method, path, headers = self._head
         length = _content_length(headers)
         if length > self.limit:
+            # The call is returned at once. `receive` discards the rest of the body as it arrives.
             self._skip = length - len(self._buffer)
             self._buffer.clear()
             self._head = None
@@ -149,7 +157,10 @@ class Connection:
 
 
 class RuntimeApi:
-    """The listening socket and the open connections."""
+    """The listening socket, and the open `connections` by their descriptors.
+
+    `limit` is the maximum size of a request's body, in bytes.
+    """
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
@@ -189,6 +200,7 @@ class RuntimeApi:
 
 
 def _parse_head(head: bytes) -> tuple[str, str, dict[str, str]]:
+    """Return a request's method, its path, and its headers by lower-case name. Raises `EOFError` if it is not HTTP."""
     first, *lines = head.decode("latin-1").split("\r\n")
     try:
         method, path, _ = first.split(" ")
@@ -202,6 +214,7 @@ def _parse_head(head: bytes) -> tuple[str, str, dict[str, str]]:
 
 
 def _content_length(headers: Mapping[str, str]) -> int:
+    """Return the length of the body. Raises `EOFError` for an invalid length, or for a body that is sent in chunks."""
     if "transfer-encoding" in headers:
         raise EOFError("the runtime client sends whole bodies")
     text = headers.get("content-length", "0")

@@ -1,4 +1,8 @@
-"""Convert the return values of functions to HTTP responses, and build the gateway's own responses."""
+"""Convert the return values of functions to HTTP responses, and build the gateway's own responses.
+
+This is part of the embedded cloud's API Gateway (HTTP APIs). `gateway.py` calls `read_answer` with the JSON that a
+Lambda function has returned, and answers with status 500 if that is `Malformed`. A `Reply` is an HTTP response.
+"""
 
 import base64
 import json
@@ -10,6 +14,7 @@ from localcloud.wsgi import Reply
 
 JSON: Final = "application/json"
 TEXT: Final = "text/plain; charset=utf-8"
+#: The `message` of each status that the gateway returns by itself.
 MESSAGES: Final = {
     401: "Unauthorized",
     403: "Forbidden",
@@ -20,10 +25,13 @@ MESSAGES: Final = {
     500: "Internal Server Error",
     503: "Service Unavailable",
 }
-#: Headers of a function's response that the gateway sets itself or renames.
+#: Headers of a function's response that are left out, because they concern the transfer, which is the gateway's job.
 DROPPED: Final = frozenset({"content-length", "transfer-encoding", "keep-alive", "upgrade", "te", "trailer"})
+#: Headers of a function's response that are passed on with the prefix `x-amzn-remapped-`.
 REMAPPED: Final = frozenset({"connection", "date", "server", "www-authenticate"})
+#: The characters that HTTP allows in a header's name.
 HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+#: The statuses whose responses have no body, and so no content type.
 NO_BODY: Final = frozenset({204, 304})
 
 
@@ -39,6 +47,9 @@ def gateway_reply(status: int, headers: Mapping[str, str] | None = None) -> Repl
 
 def read_answer(payload: bytes) -> Reply:
     """Parse a function's response in payload format 2.0. A value without `statusCode` becomes a JSON body.
+
+    That format is API Gateway's: an object with `statusCode`, and optionally `headers`, `cookies`, `body` and
+    `isBase64Encoded`. Any other value gets status 200.
 
     Raises:
         Malformed: the response has invalid values.
@@ -63,6 +74,7 @@ def read_answer(payload: bytes) -> Reply:
 
 
 def _status(value: Any) -> int:
+    """Return the status code, which a function may give as a number or as a text."""
     try:
         status = int(value) if isinstance(value, str | int) else 0
     except ValueError:
@@ -73,6 +85,7 @@ def _status(value: Any) -> int:
 
 
 def _body(answer: Mapping[str, Any]) -> bytes:
+    """Return the body's bytes, decoded from base64 if the function says that it is encoded."""
     body = answer.get("body")
     if body is None:
         return b""
@@ -87,6 +100,7 @@ def _body(answer: Mapping[str, Any]) -> bytes:
 
 
 def _headers(returned: Any) -> dict[str, str]:
+    """Return the headers to send, with names in lower case and values as texts."""
     if returned is None:
         return {}
     if not isinstance(returned, dict):

@@ -1,6 +1,11 @@
 """Assemble the parts of IAM for a cloud, and record its decisions in a file.
 
 From the recorded decisions, tests learn which statements of a policy were really needed.
+
+`cloud.py` creates the one `Iam` of an embedded cloud. `process.py` passes it an `ObservationFile` if the setting
+`decisions` names a file. A *decision* (`Observed`) says whether a principal was allowed an action on a resource, and by
+which statements. Its `inputs` are the `Question`, with the request's condition keys (its *context*) and the resource's
+policy, and the principal's `Permissions`.
 """
 
 import hashlib
@@ -23,8 +28,10 @@ CLOCK_KEYS: Final = frozenset({"aws:currenttime", "aws:epochtime", "s3:signature
 
 
 class Iam:
-    """A cloud's identities, sessions and authoriser.
-    `machine_of_token` returns the state machine that issued a task token.
+    """A cloud's `identities` (roles and users), `sessions` (temporary credentials), and `authoriser` of requests.
+
+    `machine_of_token` returns the ARN of the state machine that issued a Step Functions task token. `observe` is called
+    with the decisions.
     """
 
     def __init__(
@@ -32,6 +39,8 @@ class Iam:
     ) -> None:
         self.identities = Identities()
         self.sessions = Sessions()
+        # `Requests` derives the actions, resources and condition keys that a request needs. The two functions look up
+        # what a request does not say itself.
         requests = Requests(hash_key, machine_of_token)
         self.authoriser = Authoriser(self.identities, self.sessions, requests, observe)
 
@@ -61,11 +70,13 @@ class ObservationFile:
     def __init__(self, path: Path, *, replayable: bool = False) -> None:
         self._path = path
         self._replayable = replayable
+        # The decisions that were written, each with the hash of its inputs, which is empty unless `replayable`.
         self._seen: set[tuple[Observed, bytes]] = set()
         self._lock = threading.RLock()
         path.write_text("")
 
     def __call__(self, observed: Observed) -> None:
+        """Write a decision, unless the file has it already."""
         line = dict(vars(observed))
         digest = b""
         inputs = line.pop("inputs")
@@ -81,12 +92,14 @@ class ObservationFile:
                 self.append(line)
 
     def append(self, line: Mapping[str, Any]) -> None:
-        """Write a line, even if the file has an equal one."""
+        """Write a line, even if the file has an equal one. The cloud records requests to DynamoDB with this."""
         with self._lock, self._path.open("a") as file:
             file.write(json.dumps(line) + "\n")
 
 
 def _describe_inputs(question: Question, permissions: Permissions) -> dict[str, Any]:
+    """Return a decision's context and policies as JSON values. Each policy is the list of its statements, or None."""
+
     def statements_of(policy: Policy | None) -> list[Mapping[str, Any]] | None:
         return None if policy is None else [statement.written for statement in policy.statements]
 

@@ -1,8 +1,16 @@
-"""Condition keys that requests can have here, and keys that are known to be absent."""
+"""The IAM condition keys that the embedded cloud knows: those that requests can have, and those that are absent.
+
+A *condition key* names a fact about a request that a policy can test, such as `aws:SourceArn`. `Policy.parse` rejects a
+policy with any other key, unless it parses leniently, because the cloud could not evaluate the condition as AWS does.
+The keys are in lower case, since IAM ignores their case.
+
+Listing a key here only makes policies with it acceptable. Its value has to be added to a request's context elsewhere,
+as `dynamodb_needs.py` does for DynamoDB's keys.
+"""
 
 from typing import Final
 
-#: Keys of every request.
+#: Keys that a request to any service can have.
 GLOBAL: Final = frozenset(
     {
         *("aws:currenttime", "aws:epochtime", "aws:securetransport", "aws:sourceip", "aws:useragent"),
@@ -20,6 +28,7 @@ ABSENT: Final = frozenset(
         *("aws:resourceorgpaths", "aws:sourceorgid", "aws:sourceorgpaths", "aws:calledviafirst", "aws:calledvialast"),
     }
 )
+#: Keys of requests to S3.
 S3: Final = frozenset(
     {
         *("s3:prefix", "s3:delimiter", "s3:max-keys", "s3:versionid", "s3:if-none-match", "s3:if-match"),
@@ -29,6 +38,7 @@ S3: Final = frozenset(
         *("s3:signatureversion", "s3:signatureage", "s3:requestobjecttagkeys"),
     }
 )
+#: Keys of requests to the other services.
 SERVICES: Final = frozenset(
     {
         *("dynamodb:leadingkeys", "dynamodb:attributes", "dynamodb:select", "dynamodb:returnvalues"),

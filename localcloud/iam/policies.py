@@ -1,4 +1,11 @@
-"""Parse policies. Anything that cannot be evaluated is rejected, so that no part of a policy is ignored."""
+"""Parse IAM policies. Anything that cannot be evaluated is rejected, so that no part of a policy is ignored.
+
+The embedded cloud's services parse their identity and resource policies with `Policy.parse`. `evaluator.py` then
+decides a request: it takes the statements for its action (`Policy.of_action`), and asks each whether it `applies`.
+
+A `Context` has a request's condition keys, in lower case, with their values. A *variable* such as `${aws:username}` in
+a resource or a condition is replaced by the value of that key.
+"""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -13,6 +20,7 @@ from localcloud.iam.principals import PrincipalPattern, read_principal
 #: The version with support for variables. A policy without a version uses the older one.
 CURRENT: Final = "2012-10-17"
 VERSIONS: Final = frozenset({CURRENT, "2008-10-17"})
+#: The members that a policy and a statement may have.
 POLICY: Final = frozenset({"Version", "Id", "Statement"})
 STATEMENT: Final = frozenset(
     {
@@ -28,16 +36,21 @@ class PolicyMalformed(ValueError):
 
 @dataclass(frozen=True)
 class Patterns:
-    """Patterns of actions or resources. The negated form matches everything else."""
+    """The patterns, with wildcards, of a statement's actions or resources.
+
+    With `is_negated`, they come from `NotAction` or `NotResource`, and cover everything that none of them matches.
+    """
 
     patterns: tuple[str, ...]
     is_negated: bool
     has_variables: bool = False
 
     def mean_action(self, action: str) -> bool:
+        """Return whether the patterns cover an action. Letter case is ignored."""
         return any(matches(pattern, action, any_case=True) for pattern in self.patterns) != self.is_negated
 
     def mean_resource(self, resource: str, context: Context) -> bool:
+        """Return whether the patterns cover an ARN. A pattern with a variable that the context lacks never matches."""
         patterns: Iterable[str] = self.patterns
         if self.has_variables:
             patterns = [text for pattern in self.patterns if (text := filled(pattern, context)) is not None]
@@ -46,10 +59,10 @@ class Patterns:
 
 @dataclass(frozen=True, eq=False)
 class Statement:
-    """A statement. `policy` is the name of its policy, and `index` its position there, from 0.
-    Without `resources`, it applies to all.
+    """A parsed statement. `policy` is the name of its policy, and `index` its position there, from 0.
 
-    `written` is its JSON, and `with_variables` whether the policy's version has variables.
+    Without `resources`, it applies to all resources. `principal` is None if it names none, as in an identity policy.
+    `written` is its JSON, and `with_variables` says whether the policy's version supports variables.
     """
 
     policy: str
@@ -64,7 +77,7 @@ class Statement:
     with_variables: bool
 
     def applies(self, resource: str, context: Context) -> bool:
-        """Return whether it applies to the resource in this context. (The action is checked before.)"""
+        """Return whether its resources and conditions match. The caller checks the action and the principal."""
         return (self.resources is None or self.resources.mean_resource(resource, context)) and all(
             condition.holds(context) for condition in self.conditions
         )
@@ -76,10 +89,11 @@ class Statement:
 
 
 class Policy:
-    """Statements, indexed by action."""
+    """A policy's statements, which can be looked up by action."""
 
     def __init__(self, statements: Iterable[Statement]) -> None:
         self.statements = tuple(statements)
+        # A cache of `of_action`. Patterns have wildcards, so it cannot be filled in advance.
         self._of_action: dict[str, tuple[Statement, ...]] = {}
 
     def of_action(self, action: str) -> tuple[Statement, ...]:
@@ -130,12 +144,16 @@ def merged(policies: Iterable[Policy]) -> Policy:
 
 
 def _only(element: Mapping[str, Any], known: frozenset[str], what: str) -> None:
+    """Raise `ValueError` if an object has a member that is not `known`. `what` names the object in the message."""
     if unknown := set(element) - known:
         raise ValueError(f"{what} has no {', '.join(sorted(map(str, unknown)))}")
 
 
 def read_statement(written: Mapping[str, Any], policy: str, index: int, with_variables: bool) -> Statement:
-    """Parse one statement of a policy. `Policy.parse` converts its errors."""
+    """Parse the statement at position `index` of the policy named `policy`.
+
+    An invalid one raises errors such as `KeyError` or `ValueError`, which `Policy.parse` converts to `PolicyMalformed`.
+    """
     _only(written, STATEMENT, "a statement")
     if written["Effect"] not in {"Allow", "Deny"}:
         raise ValueError(f"Effect must be Allow or Deny, not {written['Effect']!r}")
@@ -158,13 +176,14 @@ def read_statement(written: Mapping[str, Any], policy: str, index: int, with_var
 
 
 def _either(written: Mapping[str, Any], name: str, negated: str) -> str:
-    """Return which of two members is present, if any."""
+    """Return the name of the member that a statement has, `name` or `negated`; "" if it has neither."""
     if name in written and negated in written:
         raise ValueError(f"a statement has {name} or {negated}, not both")
     return next((key for key in (name, negated) if key in written), "")
 
 
 def _patterns(written: Mapping[str, Any], name: str, negated: str, *, with_variables: bool) -> Patterns | None:
+    """Parse the member `name` or its `negated` form, such as `Action` or `NotAction`; None if both are missing."""
     member = _either(written, name, negated)
     if not member:
         return None

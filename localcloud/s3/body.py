@@ -1,4 +1,12 @@
-"""Receive a request's body: decode aws-chunked, compute hashes once, and verify every checksum that was sent."""
+"""Receive a request's body: decode aws-chunked, compute hashes once, and verify every checksum that was sent.
+
+The embedded cloud's S3 (`api.py`) calls `receive` for a request with a body. The body is streamed into a temporary file
+of the `BlobStore`. A `Blob` is such a file with its size, its SHA-256 and its MD5.
+
+*aws-chunked* is the encoding in which AWS's SDKs stream an upload: the content in chunks that each begin with their
+size, followed by *trailers*, headers whose values are known only at the end, such as a checksum. A request can carry
+three hashes: `Content-MD5`, the SHA-256 that its signature covers, and one checksum `x-amz-checksum-ALGORITHM`.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -28,7 +36,7 @@ class Checksum:
 
 @dataclass(frozen=True)
 class Received:
-    """A body on disk whose checksums were verified."""
+    """A body on disk whose checksums were verified. `checksum` is None if the request named no algorithm."""
 
     blob: Blob
     checksum: Checksum | None
@@ -36,6 +44,8 @@ class Received:
 
 def receive(request: Request, store: BlobStore) -> Received:
     """Read the complete body and verify it.
+
+    The blob is still a temporary file, which the caller has to keep (`BlobStore.own`) or discard.
 
     Raises:
         S3Error: EntityTooLarge, IncompleteBody, a malformed aws-chunked body, or a wrong checksum.
@@ -49,7 +59,7 @@ def receive(request: Request, store: BlobStore) -> Received:
         raise S3Error(400, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed size")
     pieces = _unwrapped(_Lines(request.chunks()), trailers) if is_chunked else request.chunks()
     algorithm = _algorithm(request)
-    # SHA-256 is always computed, because it is the file's name.
+    # The store always computes SHA-256, by which it names its files. Only another algorithm needs a further hash.
     hashed = checksums.ALGORITHMS[algorithm]() if algorithm is not None and algorithm != "SHA256" else None
     blob = store.receive(_fed(pieces, hashed))
     try:
@@ -63,6 +73,7 @@ def receive(request: Request, store: BlobStore) -> Received:
 
 
 def _fed(pieces: Iterator[bytes], hashed: checksums.Hash | None) -> Iterator[bytes]:
+    """Yield the pieces unchanged, and feed each to the hash, if there is one."""
     for piece in pieces:
         if hashed is not None:
             hashed.update(piece)
@@ -70,7 +81,11 @@ def _fed(pieces: Iterator[bytes], hashed: checksums.Hash | None) -> Iterator[byt
 
 
 def _algorithm(request: Request) -> str | None:
-    """Return the checksum algorithm of the request, from a header, a trailer or its name."""
+    """Return the request's checksum algorithm, or None.
+
+    The name of a checksum's header decides, or that of the trailer which `x-amz-trailer` announces. Without either,
+    `x-amz-sdk-checksum-algorithm` may name the algorithm.
+    """
     named = [name for name in request.headers(checksums.PREFIX) if name not in checksums.OTHER_HEADERS]
     if trailer := request.header("x-amz-trailer").strip().lower():
         named.append(trailer)
@@ -94,8 +109,11 @@ def _check_length(declared: str, blob: Blob) -> None:
 def _check(
     request: Request, trailers: dict[str, str], algorithm: str | None, digest: bytes, blob: Blob
 ) -> Checksum | None:
-    # `digest` is the body's hash with `algorithm`. It is returned for the object, even if the client only named the
-    # algorithm and sent no value to compare.
+    """Compare every hash that the request has with the body's, and return the checksum to store with the object.
+
+    `digest` is the body's hash with `algorithm`. It is returned even if the client only named the algorithm, and sent
+    no value to compare. Without an algorithm, the result is None.
+    """
     if md5 := request.header("content-md5"):
         checksums.check_content_md5(md5, blob.md5)
     signed = request.header("x-amz-content-sha256")
@@ -114,10 +132,11 @@ def _check(
 
 
 class _Lines:
-    """Reads bytes and lines from pieces."""
+    """Reads lines, or a given number of bytes, from a body that arrives in pieces of any size."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self._pieces = pieces
+        # The bytes that have arrived, and that were not yet returned.
         self._held = bytearray()
 
     def line(self) -> bytes:

@@ -2,6 +2,11 @@
 
 `read_variant` checks that the configuration is supported. `make_program` finds the image's command, unpacks the model
 data, and gets the role's credentials.
+
+This is part of the embedded cloud's SageMaker: `api.py` calls the first function, and `endpoints.py` the second. The
+cloud runs no Docker. A *container* is a local process that runs the Python command of the image's Dockerfile, and a
+`Program` has its arguments, its folder and its environment. A *production variant* is SageMaker's term for one model of
+an endpoint, with the instances or the serverless capacity that serve it.
 """
 
 import tarfile
@@ -40,7 +45,8 @@ class Variant:
     """The only production variant of a configuration, with its model.
 
     `size` is the number of containers. `most` is a serverless endpoint's maximum concurrency, and `memory_mb` its
-    memory; both are None for instances.
+    memory; both are None for instances. `model_data` is the S3 URL of the model's archive, `variables` the container's
+    environment, and `role_arn` the role with which the container runs.
     """
 
     name: str
@@ -59,6 +65,8 @@ class Variant:
 
 def read_variant(config: Mapping[str, Any], find_model: Callable[[str], Any]) -> Variant:
     """Read the variant from the parameters of CreateEndpointConfig.
+
+    `find_model` returns the record of a SageMaker model by its name, or None.
 
     Raises:
         ValueError: the embedded cloud does not support it; the message says what it supports.
@@ -96,19 +104,29 @@ def make_program(
     read_object: ReadObject,
     endpoint_url: str,
 ) -> Program:
-    """Return the program for the variant's containers. `scratch` is their own folder.
+    """Unpack the model data, and return the program for the variant's containers.
+
+    Args:
+        variant: The endpoint's variant.
+        scratch: The containers' own folder, in which `ml` stands for /opt/ml.
+        images: The container images that the cloud knows.
+        services: Provides the credentials of the model's role.
+        read_object: Reads the model data with the permissions of that role.
+        endpoint_url: The URL of the embedded cloud, at which the program calls AWS's services.
 
     Raises:
-        CannotServe: the image is unknown, or the model data cannot be read.
+        CannotServe: the image is unknown or cannot be run, or the model data cannot be read.
     """
     try:
         program = find_program(variant.image, images)
+        # A serverless container does not run as the owner of the image's files, so all users must be able to read them.
         if variant.is_serverless:
             program.check_readable()
     except CannotRun as error:
         raise CannotServe(str(error)) from error
     _unpack(variant.model_data, scratch / "ml" / "model", partial(read_object, variant.role_arn))
     credentials = services.credentials(variant.role_arn, "SageMaker")
+    # This is the equivalent of `docker run IMAGE serve`.
     serving = program.with_word(SERVE, scratch, variant.variables, credentials=credentials, endpoint_url=endpoint_url)
     return replace(serving, memory_mb=variant.memory_mb)
 

@@ -3,6 +3,19 @@
 All executions run as tasks of one asyncio loop in its own thread, and only that thread touches their state and the
 journal, so they need no locks. Each public method passes its work to that thread, and waits for the result. Blocking
 calls into the cloud, such as a Lambda invocation, run in worker threads (`calls`).
+
+This is the core of the embedded cloud's Step Functions: `api.py` translates AWS's requests into calls of an `Engine`.
+The terms:
+
+- A `StateMachine` has a definition as JSON text, and a `Machine` is that definition once it is parsed.
+- The `Journal` is the SQLite file with all executions, from which they continue after a restart. An execution is an
+  `ExecutionRow` there, and a `Run` in memory. `Live` keeps the running ones, and to *play* a run is to run its states.
+- A `Document` is a JSON value with its text.
+- To *redrive* is to restart a failed execution from the steps that did not succeed.
+- A *map run* is one run of a Distributed Map state, whose items are executions too.
+- A Task state may hand out a *token*, and then waits until a caller sends a result with it. An *activity* is a queue of
+  such tasks, for which external workers poll.
+- `Refused` is an error response of the API, with AWS's code.
 """
 
 import asyncio
@@ -34,7 +47,7 @@ from localcloud.stepfunctions.tables import ExecutionRow
 from localcloud.stepfunctions.tokens import Tokens
 
 Answer = TypeVar("Answer")
-#: Maximum delay before a row is written, in seconds.
+#: The journal collects changes, and writes them at most this many seconds later.
 _FLUSH_SECONDS: Final = 0.05
 #: Characters that names must not contain: white space, brackets, wildcards, special and control characters.
 _NOT_IN_NAMES: Final = re.compile(r"[\s<>{}\[\]?*\"#%\\^|~`$&,;:/\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
@@ -86,6 +99,7 @@ class Engine:
         self._loop = asyncio.new_event_loop()
         self._changed = changed
         self._live = Live(self._loop, self._journal, changed)
+        # These are the objects that all executions share.
         self._around = Surroundings(
             journal=self._journal,
             integrations=integrations,
@@ -153,7 +167,7 @@ class Engine:
         return self._on_loop(lambda: question(self._queries))
 
     def describe(self, arn: str) -> ExecutionRow:
-        """Return an execution. Raises as `Queries.execution`."""
+        """Return an execution's row. Raises `Refused` if there is no such execution."""
         return self.ask(lambda queries: queries.execution(arn))
 
     def list(self, arn: str, **choices: Any) -> ExecutionPage:
@@ -190,17 +204,21 @@ class Engine:
     def task_success(self, token: str, output: str) -> None:
         """Complete the task that waits for `token` with an output (JSON text).
 
-        Raises as `Tokens.beat`, and Refused InvalidOutput.
+        Raises as `task_heartbeat` does, and `Refused` for an output that is not JSON or is too long.
         """
         _check_json("output", output, "InvalidOutput", "Invalid Output")
         self._on_loop(lambda: self._around.tokens.succeed(token, output))
 
     def task_failure(self, token: str, error: str | None, cause: str | None) -> None:
-        """Fail the task that waits for `token`. Raises as `Tokens.beat`."""
+        """Fail the task that waits for `token`. Raises as `task_heartbeat` does."""
         self._on_loop(lambda: self._around.tokens.fail(token, error, cause))
 
     def task_heartbeat(self, token: str) -> None:
-        """Record a heartbeat of the task that waits for `token`. Raises as `Tokens.beat`."""
+        """Record a heartbeat of the task that waits for `token`.
+
+        Raises:
+            Refused: InvalidToken, TaskDoesNotExist, or TaskTimedOut if the task no longer waits.
+        """
         self._on_loop(lambda: self._around.tokens.beat(token))
 
     def machine_of_token(self, token: str) -> str | None:
@@ -234,11 +252,16 @@ class Engine:
     # --- methods for the loop's thread
 
     def _flush_soon(self, now: bool) -> None:
+        """Schedule a write of the journal, which calls this when it has unwritten rows, and with `now` if it has many.
+
+        Even then the write waits for the loop's next turn, so that rows that belong together are written together.
+        """
         self._loop.call_later(0 if now else _FLUSH_SECONDS, self._journal.flush)
 
     def _start(
         self, machine: StateMachine, program: Machine, name: str, document: Document, trace_header: str | None
     ) -> tuple[str, float]:
+        """Create an execution and begin to run it. `program` is the parsed definition, and `document` the input."""
         arn = execution_arn(machine.arn, name)
         existing = self._journal.execution(arn)
         if existing is not None:
@@ -266,6 +289,7 @@ class Engine:
     def _resume(self) -> None:
         if not self._resumed:
             self._resumed = True
+            # `take_up` returns the executions that the journal has as running, and `play_on` continues one.
             for run in take_up(self._around):
                 self._live.play_on(run)
 
@@ -285,7 +309,8 @@ class Engine:
         if existing.map_run_arn is not None:
             raise invalid(f"'{arn}' belongs to a map run: stop the execution that started it")
         stopped = self._live.stop(arn, error, cause)
-        if stopped is None:  # nothing has been resumed yet: see `resume`
+        # An execution of an earlier engine does not run in this one until `resume`. Its end is then recorded directly.
+        if stopped is None:
             stopped = run_of_row(self._around, existing).end("ABORTED", error=error, cause=cause)
             self._journal.flush()
         return stopped
@@ -306,6 +331,8 @@ class Engine:
         return self._unless_halted(answer)
 
     def _unless_halted(self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
+        """Run a coroutine in the loop's thread and return its result, or raise `Refused` after `halt`."""
+
         async def answer() -> Answer:
             if self._halted:
                 raise Refused("ServiceUnavailable", "The embedded cloud is stopping.", 503)
@@ -314,6 +341,10 @@ class Engine:
         return self._await(answer)
 
     def _await(self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
+        """Run a coroutine in the loop's thread, also after `halt`, and block until it has a result.
+
+        The loop's own thread must not call this, or any public method that does, because it would wait for itself.
+        """
         if not self._thread.is_alive():
             raise Refused("ServiceUnavailable", "The embedded cloud has stopped.", 503)
         return asyncio.run_coroutine_threadsafe(work(), self._loop).result()
@@ -326,7 +357,10 @@ def check_name(name: str) -> None:
 
 
 def _check_json(field: str, text: str, code: str, message: str) -> None:
-    """Reject invalid JSON, and a text above the maximum payload size. Raises Refused."""
+    """Raise `Refused` for invalid JSON, and for a text above the maximum size of a payload.
+
+    `field` is the name of the request's parameter. `code` and `message` are AWS's for invalid JSON in that parameter.
+    """
     try:
         # Encoding raises a `ValueError` for lone surrogates, which are thus refused as invalid.
         text.encode()

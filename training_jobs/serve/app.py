@@ -2,6 +2,16 @@
 
 SageMaker calls both routes. An invocation names its task and its options in SageMaker's custom attributes, and the
 response's attributes name the version that answered. docs/reference/protocol.md lists them.
+
+This is the program of a SageMaker endpoint, which `__main__.py` starts. An invocation passes through `_answer`,
+`_invoke`, `_admit` and `_serve`, in this order. The terms:
+
+- The *custom attributes* are one header with pairs such as `task=objects;min_score=0.5`.
+- `Models.live` returns a task's loaded live version as a *pool* of *predictors*. A `Predictor` is one copy of the
+  model, with the code that prepares its inputs and answers. `pool.run` gives each call a free one.
+- *Counts* are histograms of a request's inputs and answers. Monitoring compares their sums with the version's
+  `reference`, to notice drift.
+- SageMaker's *format for object detection* is `{"prediction": [[class, score, xmin, ymin, xmax, ymax], ...]}`.
 """
 
 import json
@@ -38,8 +48,9 @@ from training_jobs.serve.reading import (
     read_images,
 )
 
-#: The statuses of an input's errors; 400 for all others.
+#: The HTTP status for each code of an invalid input; 400 for all others. `IMAGE_CODES` are for too large images.
 STATUSES: Final = {TOO_LARGE: 413, WRONG_INPUT_TYPE: 415, **dict.fromkeys(IMAGE_CODES, 413)}
+#: The only HTTP method of each path.
 METHODS: Final = {"/ping": "GET", "/invocations": "POST"}
 RETRY_AFTER_SECONDS: Final = 1
 
@@ -101,6 +112,7 @@ class ServingApplication:
         # attributes at the end of the content type. The response then does the same.
         in_content_type = ATTRIBUTES_IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
         if in_content_type:
+            # The attributes are cut off the content type, and stored under the header's name in WSGI's environment.
             request.environ["CONTENT_TYPE"] = in_content_type.string[: in_content_type.start()]
             # A header that did arrive takes precedence.
             request.environ.setdefault(f"HTTP_{ATTRIBUTES_HEADER.upper().replace('-', '_')}", in_content_type[1])
@@ -175,6 +187,7 @@ class ServingApplication:
         # A detector answers in SageMaker's format for object detection if the request asks for it, or names no task.
         if body is None and pool.is_detector:
             images, is_batch = read_images(request)
+            # This refuses more images than one request may have.
             check_count(pool.interface, len(images), "images")
             # Each call still lacks its predictor, which the pool adds. It returns a reply and its counts.
             calls = [partial(_detect_objects, image, options, count=is_counted) for image in images]
@@ -195,10 +208,14 @@ class ServingApplication:
 def _detect_objects(
     image: bytes, options: RequestOptions, predictor: Predictor, *, count: bool
 ) -> tuple[dict[str, Any], Counts | None]:
-    """Return the objects in one image file in SageMaker's format for object detection, and their counts."""
+    """Return the objects in one image file, in SageMaker's format for object detection.
+
+    The second result has the histograms for monitoring, or is None without `count`.
+    """
     rgb = read_image(image).rgb
     answers = predictor.detect_objects(rgb, options.min_score, options.max_detections, count=count)
     reply: dict[str, Any] = {"prediction": [box.row() for boxes in answers.detections or () for box in boxes]}
+    # Outliers are inputs that are unlike the data on which the version was made.
     if answers.outliers:
         reply["notes"] = [outliers.remark for outliers in answers.outliers]
     return reply, answers.counts
@@ -211,6 +228,7 @@ def _predict(
 
     Refuse a response that would be too large.
     """
+    # The last three arguments say how a table or a sensor log is written.
     inputs = read_body(predictor, body, media_type, options.reading, options.separator, options.for_logs)
     answers = predictor.predict(inputs, min_score=options.min_score, max_detections=options.max_detections, count=count)
     reply = _make_json_response(200, answers.reply())
@@ -224,7 +242,11 @@ def _predict(
 
 
 def _make_error_response(status: int, code: str, message: str) -> Response:
-    """Return an error. One about a single example also has its `row` and `fault`, so that a caller can rename it."""
+    """Return an error's response.
+
+    A message about one example names it only by its position. The response then also has that position (`row`) and the
+    rest of the message (`fault`), so that a caller can put its own name for the example in front.
+    """
     problem: dict[str, Any] = {"code": code, "message": message}
     # A message may be a `Note`: a text that also carries a code and the values that it mentions.
     if example := find_note(message, "unnamed_example"):

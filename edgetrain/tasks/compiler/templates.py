@@ -4,6 +4,11 @@ Publishing a version copies trained weights into the template, and so needs no T
 not say where it puts a weight, and may transpose it. So the model is frozen with random weights, whose bytes are then
 searched for in the file. A second set of random weights checks the result against Keras.
 
+To *freeze* a Keras model is to convert it into a `.tflite` file that only predicts, with its weights as constants. A
+*block* is the bytes of one such constant. `building.py` calls `template_of` when it builds a task's program, and
+`federated/templates.py` fills the template. *Statistics* are the weights that a model updates itself, such as the
+moving variances of a normalisation.
+
 Importing this module imports TensorFlow.
 """
 
@@ -31,10 +36,11 @@ from edgetrain.tasks.compiler.freezing import freeze, freeze_general, outputs_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
+#: Any fixed seed will do. It makes the random weights the same in every build.
 SEED: Final = 13
 #: The place of a buffer's first field, its bytes, in the FlatBuffer's table of field offsets.
 DATA_FIELD: Final = 4
-#: Axes of a matrix.
+#: The number of axes of a matrix. Weights with fewer, such as biases, are short.
 MATRIX: Final = 2
 #: This many numbers of a block are compared first, which rules out most wrong orders of axes quickly.
 GLANCE: Final = 1024
@@ -42,7 +48,10 @@ GLANCE: Final = 1024
 
 @dataclass(frozen=True)
 class Template:
-    """`body` is a frozen model without the bytes of its weights, `places` says where each belongs."""
+    """`body` is a frozen model without the bytes of its weights.
+
+    `places` has each weight's offset in the complete file, and the order of its axes there.
+    """
 
     body: bytes
     places: tuple[FrozenWeight, ...]
@@ -59,9 +68,10 @@ def template_of(model: Any, spec: TaskSpec) -> Template:
     rng = np.random.default_rng(SEED)
     original_weights = program_weights(model)
     try:
-        drawn = _assign(
-            model, _random(original_weights, rng, spec.statistics)
-        )  # so that no two weights have the same bytes
+        # The weights are random so that no two of them have the same bytes.
+        drawn = _assign(model, _random(original_weights, rng, spec.statistics))
+        # A fast form is Edgetrain's own implementation of a layer. If all layers have one, `apart` makes the converter
+        # keep each weight in a separate constant. Any other model needs the search in `_cut_general`.
         has_fast_form = slow_because(model, spec) is None
         template = (
             _cut(freeze(model, spec, apart=True).program, drawn) if has_fast_form else _cut_general(model, spec, drawn)
@@ -86,20 +96,23 @@ def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[s
 
 
 def _assign(model: Any, weights: Weights) -> Weights:
+    """Give the model these weights, and return them."""
     for name, variable in program_variables(model).items():
         variable.assign(weights[name])
     return weights
 
 
 def _cut_general(model: Any, spec: TaskSpec, weights: Weights) -> Template:
-    """Freeze a model repeatedly until each weight is a separate constant.
+    """Return the template of any model, by freezing it repeatedly until each weight is a separate constant.
 
-    If the converter combined weights into other numbers, it is prevented from doing so, which costs an
-    addition in each call: first for weights with one axis, which are short, and often the only obstacle for the others.
-    For the batch normalisations of a deep network that is done from the start.
+    The converter may fold a weight into other numbers, as it folds a normalisation into a convolution. Such a weight is
+    *lost*: its bytes are not in exactly one block. The next pass prevents the folding, which costs an operator in each
+    prediction. So this is first done only for lost weights with fewer than two axes, which are short, and often the
+    only obstacle for the others. For the batch normalisations of a deep network it is done from the start.
     """
     normalizing = {id(variable) for layer in fused_layers(model) for variable in layer.variables}
     computed = {name for name, variable in program_variables(model).items() if id(variable) in normalizing}
+    # This is the model as a function of its weights. All passes share it, so that it is traced only once.
     network = Differentiated(model, spec)
     while True:
         program = freeze_general(model, spec, computed, network=network).program
@@ -154,7 +167,8 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
         for begin, block in blocks.items()
         if len(block) == weight.nbytes and block[: len(first)].tobytes() == first
     }
-    # With axes of length 1, several orders fit. The last one counts.
+    # With axes of length 1, several orders fit. The last of them in the order of `permutations` counts. Numbers are
+    # compared as uint32, and so bit by bit.
     for axes in reversed([*permutations(range(weight.ndim))]):
         turned = weight.transpose(axes).view(np.uint32)
         for begin, block in alike.items():
@@ -179,7 +193,9 @@ def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> 
     answer = model(x, training=False)
     wanted = {name: np.asarray(value) for name, value in outputs_of(model, spec)(answer).items()}
     if spec.kind == "detection":
-        # Rounding decides between nearly equal neighbours, so compare at the file's own centres.
+        # A detector's file keeps the logits only at the cells that are centres of objects, and has `NO_CENTRE`
+        # elsewhere. Rounding decides between nearly equal neighbours, so Keras's logits are compared at the file's own
+        # centres. The last `BOX_NUMBERS` of a cell's output are its box.
         logits = np.asarray(answer)[..., :-BOX_NUMBERS].reshape(wanted[LOGITS].shape)
         wanted[LOGITS] = np.where(answers[LOGITS] == NO_CENTRE, np.float32(NO_CENTRE), logits)
     compare("the frozen model", answers, wanted)

@@ -2,6 +2,12 @@
 
 The detector's file has its batch normalisation folded into the convolutions,
 so the network has only convolutions and sums.
+
+`backbones.mobilenet` and the built-in task in `dinov2_photographs.py` call `network`. It rebuilds the first layers from
+the detector's `.tflite` file, as a *backbone*: a pretrained network on whose outputs a task puts its own layers.
+*Layers* are numbered from 0 in the file's order, counting only convolutions and sums. A *feature map* is a layer's
+output [n, height, width, channels], and its *stride* is the number of the image's pixels from one of its cells to the
+next.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,28 +25,38 @@ from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.pretrained.pooled_features import pool_features
 from edgetrain.tasks.pretrained.table import MOBILENET
 
-#: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs.
-#: Their means are near 0.
+#: The number of each layer whose output a detector gets -> the standard deviation of that output on photographs. Their
+#: means are near 0. The strides are 8, 16, 16 and 32.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
-#: The same without stride 32, and with the 192 channels inside the last block of stride 8 in place of its 32 outputs.
-#: They are from 0 to 6.
+#: Like `OUTPUTS`, but without stride 32. The first map has the 192 channels inside the last block of stride 8, whose
+#: values are from 0 to 6, in place of that block's 32 outputs.
 WIDE_OUTPUTS: Final = {18: 1.0, 35: OUTPUTS[35], 46: OUTPUTS[46]}
 #: Numbers of the layers from which a classifier's features are pooled: the last depthwise convolution of four stages,
 #: and the last layer.
 POOLED: Final = (18, 33, 44, 61, 63)
-#: If the network is tuned, it ends with the layers of stride 16, and only these learn.
+#: The numbers of the layers of stride 16. If the network is tuned, it ends with them, and only they learn.
 TUNED: Final = range(21, 47)
+#: The activation that is fused into a convolution in the file -> its name in Keras.
 ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
 
 
 def network(side: int, *, tuned: bool = False, pooled: bool = False, wide: bool = False) -> Any:
-    """Return the model of `edgetrain.tasks.backbones.mobilenet`. With `wide`, it has the two maps of `WIDE_OUTPUTS`.
+    """Return the Keras model for images [side, side, 3] with pixels from 0 to 255.
+
+    By default it is frozen, and returns three feature maps with the strides 8, 16 and 32.
+
+    Args:
+        side: The height and width of the images, in pixels.
+        tuned: Whether the layers in `TUNED` learn. The map of stride 32 is then left out.
+        pooled: Whether it returns one vector of features for a classifier, in place of the maps.
+        wide: Whether it returns the two maps that are made from `WIDE_OUTPUTS`.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.
     """
     files = MOBILENET.read_files()
     image = Input((side, side, 3))
+    # This maps the pixels to the range on which the detector was trained.
     scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(image)
     deviations = WIDE_OUTPUTS if wide else OUTPUTS
     wanted = POOLED if pooled else deviations
@@ -53,14 +69,16 @@ def network(side: int, *, tuned: bool = False, pooled: bool = False, wide: bool 
     model.trainable = tuned
     for number in range(TUNED[0]):
         model.get_layer(f"layer{number}").trainable = False
+    # This attaches the licence's notice, and the mark by which a build recognises the backbone's layers.
     MOBILENET.mark(model)
     return model
 
 
 def _pool_maps(image: Any, maps: list[Any]) -> Any:
-    """Return a classifier's features.
+    """Return a classifier's features: the average of each channel of the maps, centred and normalised.
 
-    The file has no statistics of its layers, so they are centred on those of one photograph.
+    The file has no statistics of its layers, so the features are centred on those of one photograph that comes with
+    Edgetrain.
     """
     photograph, _ = example_of(objects.golden_image(), image.shape[1:])
     outputs = Model(image, maps)(photograph[None].astype(np.float32))
@@ -78,8 +96,12 @@ def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> lis
 
 
 def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
-    """Build the file's layers up to number `last`, and yield the number and the output of each."""
+    """Build the file's layers up to number `last`, and yield the number and the output of each.
+
+    `file` is the parsed `.tflite` file, and `image` the Keras tensor that takes the place of its input.
+    """
     (graph,) = file.subgraphs
+    # Both dicts are by the index of a tensor in the file: the Keras tensors so far, and the weights in float32.
     tensors = {graph.inputs[0]: image}
     constants = dict[int, Float32]()
     number = 0
@@ -97,7 +119,8 @@ def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
             kernel, bias = (constants[place] for place in others)
             layer = _convolution(code, operator.builtinOptions, kernel, f"layer{number}")
             tensors[result] = layer(tensors[first])
-            # The same order suits a depthwise kernel, which is [1, height, width, channels] in LiteRT.
+            # Keras wants the filters as the last axis. The same transposition suits a depthwise kernel, which is [1,
+            # height, width, channels] in LiteRT, and [height, width, channels, 1] in Keras.
             layer.set_weights([kernel.transpose(1, 2, 3, 0), bias])
         else:  # not a layer of the backbone
             continue

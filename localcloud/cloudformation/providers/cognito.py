@@ -1,4 +1,21 @@
-"""CloudFormation's resource types for Cognito: user pools with their clients, resource servers, groups and domains."""
+"""CloudFormation's resource types for Cognito: user pools with their clients, resource servers, groups and domains.
+
+The embedded cloud deploys a template's resources by calling its own services, whose Cognito is based on the library
+moto. `providers/__init__.py` registers `TYPES` with the general `TypeProvider`, and `CLIENT` and `RESOURCE_SERVER` with
+the two subclasses below.
+
+Each type is a `ResourceType` (`resource_type.py`). A `Call` is a boto3 operation with the template's properties that it
+takes, and the first one creates the resource. The other fields are:
+
+- `named_by`, `name_parameter`: the property, or the parameter of the creation, that has the resource's name.
+- `names`: the parameters that identify the resource in later calls.
+- `ref`, `attributes`: the values of `Ref` and `Fn::GetAtt`, as format strings over the creation's response.
+- `changes`: the calls that update properties in place. A change of one of the `others` is accepted without a call, one
+  of the `fixed` is refused, and any other change replaces the resource.
+- `only`: the supported values of a property. `renamed`: properties that have another name in the API.
+
+`Declared` is a resource as a template wants it, `Resource` an existing one, and `Made` a physical id with attributes.
+"""
 
 from typing import Any, Final
 
@@ -8,14 +25,16 @@ from localcloud.cloudformation.resources import Declared, Made, Resource
 from localcloud.cognito.pools import find_pool
 from localcloud.place import REGION
 
+#: The issuer of a pool's tokens, without `https://`. The doubled braces leave a field for the pool's id.
 POOL_ISSUER: Final = f"cognito-idp.{REGION}.amazonaws.com/{{UserPool[Id]}}"
-#: Settings that can be changed. Of the message templates, only the invitation's is used.
+#: The properties of a pool that can be changed. Of the message templates, only the invitation's is used.
 POOL_SETTINGS: Final = (
     *("AccountRecoverySetting", "AdminCreateUserConfig", "AutoVerifiedAttributes", "DeletionProtection"),
     *("DeviceConfiguration", "EmailConfiguration", "EmailVerificationMessage", "EmailVerificationSubject"),
     *("MfaConfiguration", "Policies", "SmsVerificationMessage", "UserAttributeUpdateSettings", "UserPoolTags"),
     *("UserPoolTier", "VerificationMessageTemplate"),
 )
+#: The properties of a pool's client (an application that signs users in) that can be changed.
 CLIENT_SETTINGS: Final = (
     *("AccessTokenValidity", "IdTokenValidity", "RefreshTokenValidity", "TokenValidityUnits"),
     *("AllowedOAuthFlows", "AllowedOAuthFlowsUserPoolClient", "AllowedOAuthScopes", "CallbackURLs", "ClientName"),
@@ -31,6 +50,7 @@ CLIENT_DEFAULTS: Final = {
     "EnableTokenRevocation": True,
     "LogoutURLs": [],
 }
+#: The properties of a group that can be changed.
 GROUP: Final = ("Description", "Precedence", "RoleArn")
 
 
@@ -73,7 +93,7 @@ TYPES: Final = (
     ),
     ResourceType(
         # Custom domains are not supported, because they need a certificate.
-        # AWS has two versions of the login page, this cloud one.
+        # AWS has two versions of the login page, and this cloud has only one, so `ManagedLoginVersion` has no effect.
         "AWS::Cognito::UserPoolDomain",
         Call("create_user_pool_domain", ("UserPoolId", "Domain", "ManagedLoginVersion")),
         named_by="Domain",
@@ -128,7 +148,10 @@ class UserPoolClientProvider(TypeProvider):
 
 
 class ResourceServerProvider(TypeProvider):
-    """Resource servers: the scopes of an API. moto can create them, but not change or delete them."""
+    """Resource servers: the scopes of an API.
+
+    moto can create them, but not change or delete them, so these methods edit moto's record of the pool directly.
+    """
 
     def update(self, resource: Resource, declared: Declared) -> Made:
         server = find_pool(declared.properties["UserPoolId"]).resource_servers[resource.physical_id]

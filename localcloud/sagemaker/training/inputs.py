@@ -1,4 +1,12 @@
-"""Prepare the input of a job's program: its configuration, and its channels as files."""
+"""Prepare the input of a training job's program: its configuration, and its channels as files.
+
+This is part of the embedded cloud's SageMaker. `life.py` calls `write_configuration` and `fetch_channels` before it
+starts the program. They fill `base`, the folder that stands for /opt/ml, as SageMaker does.
+
+A `Plan` is the parsed CreateTrainingJob request. A *channel* is one named input of the job: the S3 objects below a
+prefix, or those that a *manifest* file lists. A `Place` is a bucket with a key or a prefix. `Storage` reads S3 with the
+permissions of the job's role, and raises `StorageRefused` if it cannot.
+"""
 
 import json
 from collections.abc import Callable, Iterator
@@ -42,7 +50,9 @@ def write_configuration(plan: Plan, base: Path) -> None:
 
 
 def fetch_channels(plan: Plan, base: Path, storage: Storage, go_on: Callable[[], None]) -> None:
-    """Download all objects of all channels to `input/data/<channel>/`. `go_on` is called before each and may raise.
+    """Download all objects of all channels to `input/data/<channel>/`.
+
+    `go_on` is called before each object. It may raise an error to end the download, as when the job is stopped.
 
     Raises:
         InputFailed: an object cannot be read, or its name is not a valid file name.
@@ -61,7 +71,7 @@ def fetch_object(storage: Storage, place: Place, folder: Path, name: str) -> Non
     Raises:
         InputFailed: the object cannot be read, or the name is not a valid file name.
     """
-    # Such a part could lead outside the folder. An empty part comes from `//`, which the message then shows.
+    # `.` or `..` in a name could lead outside the folder. An empty part comes from `//`, which the message then shows.
     if odd := {"", ".", ".."} & set(name.split("/")):
         problem = f"has an illegal char sub-sequence '{odd.pop() or '//'}' in it"
         raise InputFailed(f"Data download failed:Failed to download data. S3 key: {place} {problem}")
@@ -75,7 +85,7 @@ def fetch_object(storage: Storage, place: Place, folder: Path, name: str) -> Non
 
 
 def _objects(channel: Channel, storage: Storage) -> Iterator[tuple[str, Place]]:
-    """List file names in the channel's folder with their objects."""
+    """Yield each object of a channel, as the name of its file in the channel's folder and its place in S3."""
     if channel.is_manifest:
         yield from _listed(channel.place, storage)
         return
@@ -113,7 +123,10 @@ def name_below(prefix: str, key: str) -> str:
 
 
 def _listed(place: Place, storage: Storage) -> Iterator[tuple[str, Place]]:
-    """List the objects in a manifest: `[{"prefix": "s3://bucket/folder/"}, "name", ...]`."""
+    """Yield the name and the place of each object in the manifest at `place`.
+
+    A manifest is `[{"prefix": "s3://bucket/folder/"}, "name", ...]`, and an object's URL is the prefix and its name.
+    """
     try:
         (first, *names) = json.loads(storage.read(place.bucket, place.key))
         prefix = first["prefix"]
