@@ -54,8 +54,8 @@ def receive(request: Request, store: BlobStore) -> Received:
     trailers: dict[str, str] = {}
     is_chunked = request.header("x-amz-content-sha256").startswith("STREAMING-")
     # The Content-Length of an aws-chunked body includes its framing, so another header has the content's length.
-    declared = request.header("x-amz-decoded-content-length" if is_chunked else "content-length")
-    if declared and int(declared) > limits.S3_BODY_BYTES:
+    declared = _read_length(request, "x-amz-decoded-content-length" if is_chunked else "content-length")
+    if declared is not None and declared > limits.S3_BODY_BYTES:
         raise S3Error(400, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed size")
     pieces = _unwrapped(_Lines(request.chunks()), trailers) if is_chunked else request.chunks()
     algorithm = _algorithm(request)
@@ -97,8 +97,17 @@ def _algorithm(request: Request) -> str | None:
     return checksums.algorithm_named(declared) if declared else None
 
 
-def _check_length(declared: str, blob: Blob) -> None:
-    if declared and int(declared) != blob.size:
+def _read_length(request: Request, header: str) -> int | None:
+    """Return the number of bytes that a header declares, or None if the request lacks it."""
+    text = request.header(header)
+    try:
+        return int(text) if text else None
+    except ValueError:
+        raise invalid_request(f"The {header} header must be a number.") from None
+
+
+def _check_length(declared: int | None, blob: Blob) -> None:
+    if declared is not None and declared != blob.size:
         raise S3Error(
             400,
             "IncompleteBody",
@@ -175,6 +184,8 @@ def _unwrapped(lines: _Lines, trailers: dict[str, str]) -> Iterator[bytes]:
             size = int(head, 16)
         except ValueError:
             raise S3Error(400, "IncompleteBody", "The request body terminated unexpectedly") from None
+        if size < 0:
+            raise S3Error(400, "IncompleteBody", "The request body has a chunk of negative size")
         if not size:
             break
         yield from lines.take(size)

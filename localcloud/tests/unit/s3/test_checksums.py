@@ -5,11 +5,14 @@ import binascii
 import hashlib
 import io
 import zlib
+from itertools import islice
 
 import pytest
 from botocore.exceptions import ClientError
 
+from localcloud.s3.body import _Lines, _unwrapped
 from localcloud.s3.checksums import ALGORITHMS
+from localcloud.s3.errors import S3Error
 from localcloud.wsgi import call
 
 BODY = b"an update of a model" * 100
@@ -126,3 +129,16 @@ def test_a_body_that_ends_early(s3, bucket):
     reply = call(s3.application, environ)
     assert (reply.status, b"IncompleteBody" in b"".join(reply.body)) == (400, True)
     assert "Contents" not in s3.client.list_objects_v2(Bucket=bucket)
+
+
+def test_a_negative_chunk_size():
+    pieces = _unwrapped(_Lines(iter([b"-1\r\nabc\r\n0\r\n\r\n"])), {})
+    with pytest.raises(S3Error) as raised:
+        list(islice(pieces, 100))  # bounded, so that an endless body fails the test instead of hanging it
+    assert raised.value.code == "IncompleteBody"
+
+
+def test_a_decoded_length_that_is_no_number(s3, bucket):
+    environ = chunked(bucket, BODY, "x-amz-checksum-crc32:AAAAAA==", signed=False)
+    reply = call(s3.application, {**environ, "HTTP_X_AMZ_DECODED_CONTENT_LENGTH": "many"})
+    assert (reply.status, b"InvalidRequest" in b"".join(reply.body)) == (400, True)
