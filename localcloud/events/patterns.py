@@ -88,7 +88,10 @@ def read_pattern(text: str) -> Pattern:
         written = json.loads(text)
     except (ValueError, RecursionError) as error:
         raise PatternInvalid("it is not JSON") from error
-    return _pattern(written, "the pattern")
+    try:
+        return _pattern(written, "the pattern")
+    except RecursionError as error:
+        raise PatternInvalid("it is nested too deeply") from error
 
 
 def _pattern(written: Any, where: str) -> Pattern:
@@ -178,7 +181,8 @@ def _numeric(wanted: Any) -> Test:
         raise PatternInvalid('\'numeric\' must be a list such as [">", 0, "<=", 5]')
     pairs = list(zip(wanted[::2], wanted[1::2], strict=True))
     for comparison, limit in pairs:
-        if comparison not in COMPARISONS or isinstance(limit, bool) or not isinstance(limit, int | float):
+        is_comparison = isinstance(comparison, str) and comparison in COMPARISONS
+        if not is_comparison or isinstance(limit, bool) or not isinstance(limit, int | float):
             raise PatternInvalid(f"'numeric' has {json.dumps([comparison, limit])}: expected a comparison and a number")
     return lambda value: (
         isinstance(value, int | float)

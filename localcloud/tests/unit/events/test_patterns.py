@@ -111,6 +111,8 @@ def test_a_list_has_one_that_matches():
         ('{"a": [{"anything-but": []}]}', "only text or only numbers"),
         ('{"a": [{"numeric": [">"]}]}', "must be a list"),
         ('{"a": [{"numeric": ["!", 1]}]}', "expected a comparison"),
+        ('{"a": [{"numeric": [[">"], 1]}]}', "expected a comparison"),
+        ('{"a": [{"numeric": [{}, 1]}]}', "expected a comparison"),
         ('{"a": [{"cidr": "nowhere"}]}', "expected a network"),
         ('{"$or": [{"a": ["b"]}]}', "at least two"),
     ],
@@ -118,3 +120,14 @@ def test_a_list_has_one_that_matches():
 def test_what_is_no_pattern(pattern, reason):
     with pytest.raises(PatternInvalid, match=reason):
         read_pattern(pattern)
+
+
+def test_json_that_is_too_deep_for_a_pattern(monkeypatch):
+    # The depth at which JSON is still read, but a pattern is not, depends on Python's version.
+    written = [1]
+    for _ in range(5000):
+        written = {"a": written}
+    with monkeypatch.context() as patch:
+        patch.setattr(json, "loads", lambda _: written)
+        with pytest.raises(PatternInvalid, match="nested too deeply"):
+            read_pattern("deep")
