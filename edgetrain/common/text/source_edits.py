@@ -10,6 +10,7 @@ import io
 import re
 import tokenize
 from collections.abc import Sequence
+from itertools import accumulate
 from typing import Final
 
 #: A node with entries that commas separate: elements, items or arguments.
@@ -91,22 +92,29 @@ class SourceFile:
             ending = "," if isinstance(node, ast.Tuple) else ""
             self._splice(inside, inside, ", ".join(entries) + ending)
             return
-        end = self._locate(existing[-1])[1]
+        begin, end = self._locate_entry(existing[-1])
+        node_end = self._locate(node)[1]
+        if isinstance(node, ast.Call) and end == node_end:
+            # A generator that is the only argument shares the call's parentheses, and now needs its own.
+            generator = self._text[begin:end].decode().replace(self._newline, "\n")
+            self._splice(begin, end, f"({', '.join([generator, *entries])})")
+            return
+        row = len(self._text[: begin + 1].splitlines())  # the line on which the last entry begins
         comma = COMMA.match(self._text, end)
         rest = LINE_END.match(self._text, comma.end() if comma else end)
-        # The entries stay on the same line if code follows the last entry, or if that entry is on the node's first
-        # line.
-        if rest is None or existing[-1].lineno == node.lineno:
+        # The entries stay on the same line if code follows the last entry, if the node ends there (a tuple without
+        # brackets), or if that entry is on the node's first line.
+        if rest is None or rest.end() >= node_end or row == node.lineno:
             self._splice(end, end, "".join(f", {entry}" for entry in entries))
             return
         # Otherwise each gets a line with the last entry's indentation. A comment after that entry stays with it.
-        line = self.lines[existing[-1].lineno - 1]
+        line = self.lines[row - 1]
         added = "".join(f"\n{line.removesuffix(line.lstrip())}{entry}," for entry in entries)
         self._splice(end, rest.end(), f",{rest[0].decode()}{added}")
 
     def remove(self, entry: ast.expr) -> None:
         """Remove an entry with its comma, and remove its line too if that is then empty."""
-        begin, end = self._locate(entry)
+        begin, end = self._locate_entry(entry)
         end = comma.end() if (comma := COMMA.match(self._text, end)) else end
         # The spaces after the comma are removed too.
         end = len(self._text) - len(self._text[end:].lstrip(b" \t"))
@@ -123,6 +131,32 @@ class SourceFile:
         lengths = [*map(len, self._text.splitlines(keepends=True))]
         begin = sum(lengths[: node.lineno - 1]) + node.col_offset
         return begin, sum(lengths[: (node.end_lineno or 1) - 1]) + (node.end_col_offset or 0)
+
+    def _locate_entry(self, entry: Placed) -> tuple[int, int]:
+        """Return where an entry begins and ends, with the parentheses around it, which the tree leaves out."""
+        begin, end = self._locate(entry)
+        tokens = self._list_tokens()
+        before = [(place, text) for place, text in reversed(tokens) if place < begin]
+        after = [(place, text) for place, text in tokens if place >= end]
+        # The parentheses around a call's only argument belong to the call.
+        call_ends = {self._locate(node)[1] for node in ast.walk(self.tree) if isinstance(node, ast.Call)}
+        for (left, opening), (right, closing) in zip(before, after, strict=False):
+            if (opening, closing) != ("(", ")") or right + 1 in call_ends:
+                break
+            begin = left
+            end = right + 1
+        return begin, end
+
+    def _list_tokens(self) -> list[tuple[int, str]]:
+        """Return where each token begins, in bytes, and its text. Comments and white space are left out."""
+        lines = self.lines
+        starts = [0, *accumulate(map(len, self._text.splitlines(keepends=True)))]
+        tokens = []
+        for token in tokenize.generate_tokens(io.StringIO("\n".join(lines) + "\n").readline):
+            if token.string.strip() and token.type != tokenize.COMMENT:
+                row, column = token.start
+                tokens.append((starts[row - 1] + len(lines[row - 1][:column].encode()), token.string))
+        return tokens
 
     def _splice(self, begin: int, end: int, text: str) -> None:
         """Replace the bytes from `begin` to `end` with `text`, in the file's style of line breaks, and parse again."""

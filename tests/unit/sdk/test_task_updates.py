@@ -196,6 +196,32 @@ def test_all_other_bytes_stay(before, after):
     assert source.encode() == encode(after)
 
 
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ('[("a"), ("b")]', '[("a"), ("b"), "c"]'),
+        ('("é"), (("b"))', '("é"), (("b")), "c"'),
+        ('"a", (\n  "b"\n)\n', '"a", (\n  "b"\n), "c"\n'),
+        ('("a", "b")', '("a", "b", "c")'),
+        ('[\n  (  # (\n    "b"  # )\n  ),  # b\n]', '[\n  (  # (\n    "b"  # )\n  ),  # b\n  "c",\n]'),
+        ('f("b")', 'f("b", "c")'),
+        ('f(("b"))', 'f(("b"), "c")'),
+        ("f(b for b in a)", 'f((b for b in a), "c")'),
+    ],
+)
+def test_an_entry_is_appended_outside_of_parentheses(before, after):
+    source = TaskFile(f"x = {before}".encode())
+    source.append(source.find_value("x"), ['"c"'])
+    assert source.encode().decode() == f"x = {after}"
+
+
+def test_an_entry_is_removed_with_its_parentheses():
+    source = TaskFile(b"x = f((a()), (b()))")
+    for left in (b"x = f((b()))", b"x = f()"):
+        source.remove(source.find_value("x").args[0])
+        assert source.encode() == left
+
+
 @pytest.mark.parametrize("edit", ["labels = sorted(labels)", "assert columns.width == 3", "labels += ('x',)"])
 def test_a_file_that_would_not_work_is_unchanged(edit):
     FILE.write_text(text := FILE.read_text() + edit)
