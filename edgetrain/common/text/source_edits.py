@@ -82,6 +82,9 @@ class SourceFile:
             existing = [*node.args]
             if are_keywords:
                 existing += node.keywords
+            if node.keywords and not existing:
+                self._insert_before(node.keywords[0], entries)
+                return
         elif isinstance(node, ast.Dict):
             existing = [*node.values]
         else:
@@ -125,6 +128,13 @@ class SourceFile:
             begin = first
             end = last
         self._splice(begin, end, "")
+
+    def _insert_before(self, keyword: ast.keyword, entries: Sequence[str]) -> None:
+        """Insert arguments before a keyword argument, each on its own line if that one begins a line."""
+        begin = self._locate(keyword)[0]
+        indent = self._text[begin - keyword.col_offset : begin].decode()
+        separator = ", " if indent.strip() else f",\n{indent}"
+        self._splice(begin, begin, "".join(entry + separator for entry in entries))
 
     def _locate(self, node: Placed) -> tuple[int, int]:
         """Return where a node begins and ends, in bytes of the text."""

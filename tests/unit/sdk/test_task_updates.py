@@ -222,6 +222,21 @@ def test_an_entry_is_removed_with_its_parentheses():
         assert source.encode() == left
 
 
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("f(a=1)", "f(c, d, a=1)"),
+        ("f(a=1,)", "f(c, d, a=1,)"),
+        ("f(**a)", "f(c, d, **a)"),
+        ("f(\n  a=1,  # a\n)", "f(\n  c,\n  d,\n  a=1,  # a\n)"),
+    ],
+)
+def test_the_first_positional_arguments_go_before_keywords(before, after):
+    source = TaskFile(f"x = {before}".encode())
+    source.append(source.find_value("x"), ["c", "d"])
+    assert source.encode().decode() == f"x = {after}"
+
+
 @pytest.mark.parametrize("edit", ["labels = sorted(labels)", "assert columns.width == 3", "labels += ('x',)"])
 def test_a_file_that_would_not_work_is_unchanged(edit):
     FILE.write_text(text := FILE.read_text() + edit)
