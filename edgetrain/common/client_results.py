@@ -1,7 +1,10 @@
 """Compute a model's results for each client, and rank the clients from the weakest.
 
-A good mean can hide clients for which the model fails, so reports also list these
-(docs/adr/0053-judging-every-model.md).
+A good mean can hide clients for which the model fails, so reports also list the weakest clients
+(docs/adr/0053-judging-every-model.md). There are two ways to get there:
+
+- Code that measures a whole test set, and knows each example's client, calls `average_by_client` and `rank_clients`.
+- If each client was measured separately, there is a `ClientEvaluation` of each, and `rank_evaluations` takes these.
 """
 
 from collections.abc import Sequence
@@ -15,9 +18,11 @@ from edgetrain.contracts.round_metrics import ClientEvaluation
 if TYPE_CHECKING:  # functions that only read results start without NumPy
     from edgetrain.common.array_types import Array
 
-#: These are defined for a client with one example or one class.
+#: The metrics by which clients are ranked if possible, in this order. They are defined even for a client with one
+#: example or one class.
 PREFERRED_METRICS: Final = ("accuracy", "mean_absolute_error", "root_mean_squared_error")
-#: These divide by the variation within a client, so they rank the most uniform clients last.
+#: Clients are never ranked by these. They divide by the variation of a client's labels, so a client with uniform labels
+#: would look weak.
 UNFIT_METRICS: Final = frozenset({"r2", "r2_score", "pearson_correlation", "concordance_correlation"})
 
 
@@ -25,6 +30,9 @@ def average_by_client(
     owners: Sequence[str], sums: "Array", counts: "Array", errors: "Array | None" = None
 ) -> list[ClientResult]:
     """Return each client's mean of a metric, in the order of the clients' names.
+
+    The mean is the client's total of `sums`, divided by its total of `counts`. All arrays have one number for each
+    example.
 
     Args:
         owners: The client of each example. An example whose owner is "" belongs to no client.
@@ -47,13 +55,14 @@ def average_by_client(
 
 
 def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults | None:
-    """Return the weakest clients and the percentiles of all; None for fewer than two.
+    """Return the weakest clients by the `metric` of this name, and the percentiles of all; None for fewer than two.
 
-    Of equally weak ones, the larger is first.
+    Of equally weak clients, the one with more examples is first.
     """
     if len(results) < 2:
         return None
     kind = metric_of(metric)
+    # The weakest client has the highest error, or the lowest value of any other metric.
     sign = -1 if kind.is_error else 1
     ranked = sorted(results, key=lambda result: (sign * result.value, -result.examples, result.client))
     # Of the nine deciles, these are the first, the fifth and the ninth.
@@ -71,7 +80,11 @@ def rank_clients(metric: str, results: Sequence[ClientResult]) -> ClientResults 
 
 
 def rank_evaluations(evaluations: Sequence[ClientEvaluation]) -> ClientResults | None:
-    """Rank clients that were measured one by one, by a metric that all have. The loss is the last resort."""
+    """Rank clients that were measured one by one, by the first suitable metric that all of them have.
+
+    `PREFERRED_METRICS` are tried first, then the first client's other metrics, and the loss last. The result is None if
+    there is no such metric, or if there are fewer than two clients.
+    """
     measured = sorted(evaluations[0].metrics if evaluations else (), key=lambda name: name == "loss")
     for metric in (*PREFERRED_METRICS, *measured):
         if metric not in UNFIT_METRICS and all(metric in evaluation.metrics for evaluation in evaluations):

@@ -1,4 +1,9 @@
-"""Store the codes of notes beside their sentences, and join the two when a record is read."""
+"""Store the codes of notes next to their sentences, and join the two when a record is read.
+
+A `Note` (`edgetrain/notes.py`) is a sentence for people, with a code by which the program recognises it. JSON keeps
+only the text. So a record with such sentences, such as a data set's index, has a second field of the type `NoteCodes`.
+Its writer fills that field with `collect_codes`, and its reader calls `restore_codes`. A note's `amount` is not stored.
+"""
 
 from collections.abc import Mapping, Sequence
 from typing import Annotated
@@ -14,10 +19,12 @@ class StoredCode(Contract):
     """The code of a stored sentence, and what that is about."""
 
     code: NoteCode
+    # What the sentence is about, such as the name of a column. `exclude_if` leaves an empty one out of the JSON.
     subject: str = Field(default="", exclude_if=lambda subject: not subject)
 
 
-#: By a sentence's position in its list. The list itself stays one of strings, which is what users were promised.
+#: The codes by a sentence's position in its list. The list itself remains one of plain strings, because users rely on
+#: that form. An empty dictionary is left out of the JSON.
 NoteCodes = Annotated[dict[int, StoredCode], Field(exclude_if=lambda codes: not codes)]
 
 
@@ -31,7 +38,11 @@ def collect_codes(sentences: Sequence[str]) -> dict[int, StoredCode]:
 
 
 def restore_codes(sentences: Sequence[str], codes: Mapping[int, StoredCode]) -> tuple[str, ...]:
-    """Return stored sentences with their codes. A record without any may be an earlier release's, which stored none."""
+    """Return stored sentences, as a `Note` if they have a code.
+
+    A record without any codes may come from an earlier release, which stored none. Its sentences are then recognised by
+    their wording.
+    """
     if not codes:
         return tuple(map(recognise_earlier_note, sentences))
     restored = list(sentences)

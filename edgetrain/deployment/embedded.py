@@ -1,4 +1,9 @@
-"""Deploys the application to an embedded cloud."""
+"""Deploy the application to an embedded cloud, as `cdk deploy` does to AWS.
+
+`edgetrain up` (`sdk/cloud/clouds.py`) calls `assembly`, which synthesises the application into a *cloud assembly*: the
+CDK's folder of templates and assets. It passes that folder to `deploy`. The work is done by `localcloud`, which knows
+nothing of Edgetrain, so this module turns its errors into Edgetrain's.
+"""
 
 from collections.abc import Callable, Collection
 from pathlib import Path
@@ -26,7 +31,7 @@ def deploy(
         assembly: The folder that `assembly` has returned.
         progress: Called with each line of progress.
         only: Deploy only these stacks and their dependencies. Default: all.
-        place: The account and region that answer at `endpoint`.
+        place: The account and region that answer at `endpoint`. Default: the first account, which every cloud has.
 
     Returns:
         The status of each stack, by its name.

@@ -1,7 +1,10 @@
 """`edgetrain demo edge`: a federation of Lambda functions and browsers, in a separate embedded cloud.
 
 Functions train on imported digits. Two automated browsers draw their own digits in the web app, and join the same run.
-`demonstrate` has the steps, and `learn_page.py` operates the page.
+`demo_edge` is the command, `demonstrate` has the steps, and `learn_page.py` operates the page through Playwright.
+
+A run's input counts browsers as *devices*. `Steps` prints the numbered steps, and each step's `say` prints a line below
+its title. A `Federation` has the stores of a deployment. `program` is the path of a browser on this machine.
 """
 
 import secrets
@@ -32,6 +35,7 @@ if TYPE_CHECKING:
 
 #: The stacks of a federation with browsers; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
+#: The name of the account with which all browsers sign in.
 PERSON: Final = "ada"
 #: Share of each client's examples that it keeps for testing, and the number of clients that test each model.
 HELD_OUT = 0.2
@@ -40,10 +44,13 @@ TESTERS = 10
 DEVICES = 2
 SECONDS = 20
 ROUNDS = 500
-#: The digits that two people draw, each twice, and the number of rounds that they take part in.
+#: The digits that each of the two browsers draws. It draws each of them twice.
 DRAWN: Final = ("0127", "3467")
+#: The number of rounds that both browsers take part in before the screenshots.
 STAY_ROUNDS: Final = 3
+#: Playwright's options for the emulated phone. `PHONE` and `DESKTOP` are the sizes of the two windows.
 TOUCH: Final = {"color_scheme": "dark", "device_scale_factor": 2, "is_mobile": True, "has_touch": True}
+#: The time-out of each action on a page.
 PATIENCE_MS: Final = 90_000
 
 NEXT: Final = """\
@@ -88,7 +95,11 @@ def demo_edge(
 
 
 def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
-    """Run all steps and write the screenshots to `out`. All processes end with it, also after an error."""
+    """Run all steps and write the screenshots to `out`. All processes end with it, also after an error.
+
+    With `stays`, the cloud keeps running until Ctrl-C, so that people can join. `host` is this machine's address on the
+    network, or None to detect it.
+    """
     from edgetrain.contracts.run_input import ADMINS
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.federation import connect
@@ -98,18 +109,20 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
     from edgetrain.sdk.users.sign_in import connect_sign_in
     from edgetrain.server.state.starting import start_or_resume
 
+    # A wrong address or a missing Playwright is reported now, before the slow steps.
     if host is not None:
         check_own(host)
     program = find_browser()
     if program is not None:
         playwright_or_raise()
+    # `deployed_cloud` runs the first two steps, and four follow here.
     steps = Steps(6)
     with ExitStack() as running:
         cloud = deployed_cloud(running, steps, out, STACKS)
         connection = Connection.embedded(cloud.endpoint)
         federation = connect(connection)
         with steps.step("Import handwritten digits for clients that are Lambda functions") as say:
-            spread(federation, say)
+            spread(federation, say)  # splits the digits unevenly over the clients, and imports them
             hold_out(federation, TASK, HELD_OUT, seed=0)
         with steps.step("Build and publish the web app, and create an account") as say:
             url = str(set_up(connection, say, coco=False).web_url)
@@ -150,6 +163,7 @@ def _open_and_draw(browsers: ExitStack, program: str | None, url: str, password:
     if program is None:
         say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo edge --stay` to join with another browser")
         return []
+    # These are the first five arguments of `signed_in`. Both pages use one browser process, with separate storage.
     account = (browsers.enter_context(browser(program)), url, PERSON, password, PATIENCE_MS)
     desktop = browsers.enter_context(signed_in(*account, {"viewport": DESKTOP}))
     phone = browsers.enter_context(signed_in(*account, {"viewport": PHONE, **TOUCH}))
@@ -161,7 +175,7 @@ def _open_and_draw(browsers: ExitStack, program: str | None, url: str, password:
 
 
 def _wait_for_round(federation: "Federation", run_id: str) -> None:
-    """Wait a limited time until the first round accepts browsers.
+    """Wait until the first round accepts browsers, but at most `SECONDS`.
 
     A browser that asked for work before that would ask again only after half a minute.
     """
@@ -171,7 +185,10 @@ def _wait_for_round(federation: "Federation", run_id: str) -> None:
 
 
 def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
-    """Take part in some rounds, and take screenshots."""
+    """Let both pages take part in `STAY_ROUNDS` rounds, print their results, and write three screenshots to `out`.
+
+    A page's `report` is its table with one row for each round that it has taken part in.
+    """
     for page in pages:
         page.join.click()
     for page in pages:
@@ -186,6 +203,7 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
             f"{page.known(last)} % before round {last}"
         )
         save_file(out / f"learn-{name}.png", page.page.screenshot(full_page=True))
+    # The last screenshot shows the run's own page, with its table of rounds.
     watching = pages[0].page
     open_tab(watching, "Runs")
     watching.get_by_role("table", name="Runs").get_by_role("link").first.click()
@@ -195,7 +213,10 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
 
 
 def _stay(endpoint: str, url: str, password: str, host: str | None) -> None:
-    """Share the web app on the network until Ctrl-C."""
+    """Share the web app on the network until Ctrl-C.
+
+    `endpoint` is the embedded cloud's URL, and `url` the web app's. Without a network, only this machine can join.
+    """
     console.note(f"\nJoin: open {url}/#handwriting - sign in as {PERSON} with the password {password}")
     with ExitStack() as sharing:
         try:

@@ -1,8 +1,15 @@
 """Read a device's training data, and keep them current while the owner adds or removes files.
 
-All files below one folder are the data of one client, and they never leave the device. `Trainer` asks for the examples
-in each round. Whether a test set is held out depends on the run, so the files are read undivided, and are split for
-each ticket.
+All files below one folder are the data of one client, and they never leave the device. `starting.py` opens a
+`DataFolder`, and `Trainer` (`training.py`) asks it for the examples in each round. Whether a test set is held out
+depends on the run, so the files are read *undivided*, without holding any out, and are split for each ticket.
+
+- The *owner* runs the device. The *settings* (`SiteData`, as at a site) are the part of the owner's policy that says
+  how to read the files, and which share of the examples is for testing.
+- A `spec` is the task's description, `task.json`. The *readers* in `edgetrain.datasets` turn files into its examples.
+- A task's *trainer*, in lower case, is a user's own training code. Its function `read` may replace our readers.
+- A file's *version* is its size and its time of modification.
+- *People* are counted in place of examples if several examples belong to one person or come from one file.
 """
 
 from collections.abc import Callable, Iterable
@@ -37,25 +44,34 @@ from edgetrain.tasks.base import columns_of
 OWNER: Final = "device"
 #: Images are in memory twice while some are held out, or their folder is read again.
 COPIES: Final = 2
+#: The beginning of the notes that say why no test set is held out.
 NO_METRICS: Final = "No metrics are sent, and all examples are trained on"
-#: Endings of files that are most likely meant for our own readers.
+#: Endings of files that are most likely meant for our own readers. An error about a folder with such a file gets no
+#: advice to allow a trainer's code.
 USUAL: Final = (".npz", ".csv")
 
 
 def as_in_a_policy(name: str, value: str) -> str:
-    """Return an option for the owner of a device that has no policy's file."""
+    """Return how a message names a setting to an owner without a policy file: `totals = "skip" (in a --policy)`."""
     return f"{format_as_setting(name, value)} (in a --policy)"
 
 
 def open_undivided(path: Path, settings: SiteData, decoded: Decoded | None = None) -> Folder:
-    """Open a device's data without holding out any examples, because that depends on the run."""
+    """Open a device's data without holding out any examples, because that depends on the run.
+
+    A test set that the folder itself has, such as a subfolder `test`, is still read as one. `decoded` is a cache of the
+    images that an earlier reading has decoded.
+    """
     folder = open_owner_folder(path, settings, OWNER)
     hold_out = HoldOut(0, last=settings.test_last)  # `last` sorts rows by their time
+    # `has_share=False` withdraws the owner's choice of a share, and `validates=False` keeps a detector's reader from
+    # drawing validation images.
     folder.options = replace(folder.options, hold_out=hold_out, has_share=False, validates=False, decoded=decoded)
     return folder
 
 
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
+    """Return whether the most likely format of the files is that of images with one class each."""
     return folder.formats(make_reader_task(spec))[:1] == ["images"]
 
 
@@ -80,6 +96,9 @@ class DataFolder:
 
     `refresh` reads the files again if one has changed, and decodes only the new images. The task's description arrives
     with the first ticket. Until then, the files are checked and counted as far as that is possible without it.
+
+    Its length is the number of examples, or of files as long as that is unknown. `changed_at` is the time of the last
+    change of the files, in seconds since 1970.
     """
 
     def __init__(
@@ -102,17 +121,19 @@ class DataFolder:
             cores: the most cores that reading may use.
 
         Raises:
-            DataFileInvalid: there is none, or one is invalid.
+            DataFileInvalid: there is no file with examples, or one is invalid.
         """
         self._path = folder
         self._say = say
         self._settings = settings or SiteData()
+        # How the readers' messages spell a setting that the owner could change.
         self._words = as_in_a_policy if settings is None else format_as_setting
         # The notes that were shown, as an ordered set.
         self._told = dict[str, None]()
         self._decoded = Decoded()
-        # The undivided examples with the task for which they were read, and those of `_divide_recordings`.
+        # The cached undivided examples, with the task for which they were read.
         self._read: tuple[TaskSpec, ClientExamples] | None = None
+        # The cached examples with a test set, which only `_divide_recordings` reads.
         self._divided: ClientExamples | None = None
         self._may_be_own = may_be_own
         # Whether a trainer's own `read` has succeeded on these files.
@@ -159,8 +180,9 @@ class DataFolder:
         """Return the examples that an allowed trainer's own `read` finds now. For `least_tests` see `examples`.
 
         Raises:
-            DataFileInvalid: it fails the first time, or a setting cannot be applied.
-            TicketDeclined: it fails after an earlier success. A file may still be incomplete, so the device continues.
+            DataFileInvalid: `read` fails and has never succeeded, or a setting cannot be applied.
+            TicketDeclined: `read` fails after an earlier success. A file may still be incomplete, so the device only
+                skips this ticket.
         """
         try:
             read = read_by_trainer(self._path, program, client, self._settings, self._words)
@@ -169,12 +191,14 @@ class DataFolder:
                 raise TicketDeclined(str(error)) from error
             raise
         self._tell(read.notes)
+        # Without cached examples, `refresh` only lists the files, and does not give them to our readers.
         self._read = None
         self._is_own = True
         # With `counts_own_data`, the number of examples is known only from the trainer's results.
         if not program.spec.counts_own_data:
             self._count = len(read.x)
-        # `numbers` has the positions of the training items if the reader has held others out by position.
+        # `OwnData` refers to the object that the trainer's `read` returns. Its `numbers` are the positions of the
+        # training items if the others were held out by position. That split is undone below, and made anew for the run.
         if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
             return read
         whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run
@@ -182,14 +206,15 @@ class DataFolder:
         return self._for_run(replace(read, x=whole, test_x=whole[:0]), least_tests)
 
     def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
-        """Return the examples in the program's format.
+        """Return the examples in the format of the task's training program.
 
-        With `least_tests`, a folder without a test set holds out its share of the examples, but only if that gives at
-        least this many. None means that the run needs no test set.
+        `least_tests` is the smallest test set that the run may use, or None if the run needs none. If it needs one and
+        the folder has none of its own, the owner's share is held out, but only if that gives at least this many.
 
         Raises:
             DataFileInvalid: a file belongs to another task.
         """
+        # The files are read only if there are no cached examples for this task.
         read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
         # The baseline kinds are arrays, images and tables. The others, such as logs and sound, are cut from recordings.
         if least_tests is not None and not len(read.test_x) and not find_kind(spec).is_baseline:
@@ -199,7 +224,11 @@ class DataFolder:
         )
 
     def _divide_recordings(self, whole: ClientExamples, spec: TaskSpec, least_tests: int) -> ClientExamples:
-        """Let the kind's source hold out a test set, because only it knows which examples overlap or are copies."""
+        """Hold out a test set from examples that are cut from recordings. Return `whole` if it would be too small.
+
+        `whole` has the undivided examples. The files are read a second time, now with the owner's share, because only
+        the reader of this kind of input knows which examples overlap or are copies.
+        """
         if self._divided is None:
             folder = open_owner_folder(self._path, self._settings, OWNER)
             try:
@@ -221,10 +250,15 @@ class DataFolder:
     ) -> ClientExamples:
         """Hold out a test set if the run needs one, and if it would have at least `least_tests` examples or people.
 
-        Otherwise all examples are trained on. An example's content decides whether it is held out. With `as_floats`,
-        images in bytes are converted first, so that the choice is the same as for those images in float32.
+        Otherwise all examples are trained on. A test set that `read` has already is kept. An example's content decides
+        whether it is held out, so new files move no earlier example; with the setting `test_last`, the last ones are
+        held out.
+
+        `columns` is the task's encoding of a table, if it has one. With `as_floats`, images in bytes are converted
+        first, so that the choice is the same as for those images in float32.
         """
         if least_tests is None or len(read.test_x):
+            # `unused` is the number of test examples if the run needs none, and otherwise False.
             unused = least_tests is None and len(read.test_x)
             self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
             return read
@@ -237,6 +271,7 @@ class DataFolder:
             # Inputs that a later version of the task has added are left out, so that the same rows stay held out.
             x = columns.drop_added(read.x) if columns and isinstance(read.x, np.ndarray) else read.x
             held = hold_out.mark_tests(OWNER, x, read.persons)
+        # `held` has one boolean for each example, which is True for a test example.
         if not held.all() and (divided := read.split_off_test(held)).test_people >= least_tests:
             return divided
         why = (
@@ -245,6 +280,7 @@ class DataFolder:
             else f"it needs {least_tests:,}{'' if read.persons is None else ' people'}"
         )
         few = f"the test set would have {held.sum():,} of {len(held):,}, and {why}"
+        # An owner who has set `test_share` to 0 wants no test set, and gets no note.
         self._tell([f"{NO_METRICS}: {few}"] if self._settings.test_share else [])
         return read
 
@@ -255,7 +291,9 @@ class DataFolder:
             self._keep(folder, spec)
         elif not self._is_own:
             with for_the_owner(self._words):
+                # Files that a trainer may read can have any format, so only the files are counted.
                 self._count = len(self._listed) if self._may_be_own and self._listed else self._count_examples(folder)
+        # These are set only after a success, so that an invalid file leaves the previous data in use.
         self._folder = folder
         self._versions = self._listed
         self.changed_at = _find_last_change(self._path, self._listed)
@@ -272,7 +310,9 @@ class DataFolder:
         if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
             with for_the_owner(self._words):
                 raise own_test_set()
-        if read.columns and [*read.columns] != spec.preprocessing.get(INPUT_NAMES):  # no run can compare their order
+        # `read.columns` is set for tables whose columns the task does not describe. The task must then list the same
+        # names in the same order, because no run can check that all devices have the same order.
+        if read.columns and [*read.columns] != spec.preprocessing.get(INPUT_NAMES):
             raise DataFileInvalid(
                 f"task {spec.task} does not name the columns of the tables in {self._path}: "
                 "expected arrays, or a task with columns"
@@ -283,7 +323,7 @@ class DataFolder:
         return read
 
     def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
-        """Refuse images before they are decoded, if the system would end the program for them."""
+        """Raise `DataFileInvalid` before images are decoded, if they would not fit into the device's memory."""
         # `spec.x.size` is the number of values in one image, and each is counted as a byte.
         most = usable_memory() // (COPIES * spec.x.size)
         if (spec.kind == "detection" or _has_class_folders(folder, spec)) and len(folder.image_files) > most:
@@ -300,13 +340,14 @@ class DataFolder:
         found = folder.formats()
         if not found:
             raise folder.without_data()
+        # Several kinds of input may read one format, as tables and logs do. The first one counts the examples.
         kind = list_readers(found[0])[0]
         if count := getattr(load_source_module(kind), "count_examples", None):
             return int(count(folder, self._tell))
         return max(1, sum(file.suffix.lower() in kind.endings for file in folder.files))
 
     def _tell(self, notes: Iterable[str]) -> None:
-        """Say each note about the data once."""
+        """Show each note about the data to the owner, unless it is among the recent notes that were shown already."""
         for note in map(shortened, notes):
             if note not in self._told:
                 self._say(note)

@@ -1,4 +1,10 @@
-"""Read the state of this machine from Linux or macOS; rounds select clients by it."""
+"""Read the battery and the load of this machine from Linux or macOS, to decide whether a device trains now.
+
+`joining.py` calls `Machine.availability` before it asks for work, and sends the result to the API, which gives no
+ticket to a device with a low battery. `Machine.lacks` checks the owner's own conditions (`--only-when`) on the device.
+
+The *load* is the system's load average: the mean number of processes that are running or waiting to run.
+"""
 
 import math
 import os
@@ -12,6 +18,7 @@ from typing import Final
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.contracts import Availability
 
+#: Linux has a folder here for each power supply, with one small text file for each value.
 SUPPLIES: Final = Path("/sys/class/power_supply")
 #: Linux's state of a battery -> whether the machine is on mains power. `Unknown` says neither.
 CHARGING: Final = {"Charging": True, "Full": True, "Not charging": True, "Discharging": False}
@@ -45,12 +52,17 @@ class Machine:
         self._seen = times()
 
     def availability(self, examples: int) -> Availability:
-        """Return what is known; a machine without a battery reports no battery."""
+        """Return the device's status for the API, with its number of `examples`. Unknown values are None.
+
+        Of several batteries, the mean charge counts, and the machine is charging only if none of them is discharging.
+        """
+        # A test that passes its own folder of supplies takes Linux's way on a Mac, too.
         if sys.platform == "darwin" and self._supplies == SUPPLIES:
             return _availability_of_a_mac(examples)
         levels = []
         charging = []
         for battery in self._batteries():
+            # `capacity` is the charge in per cent.
             level = _text(battery / "capacity")
             if level.isdecimal():
                 levels.append(min(int(level), 100) / 100)
@@ -63,7 +75,11 @@ class Machine:
         )
 
     def lacks(self, wanted: Collection[Condition], availability: Availability) -> Condition | None:
-        """Return the first condition that is not met. A machine without a battery is always on mains power."""
+        """Return the first of the `wanted` conditions that is not met, or None if all are.
+
+        A machine without a battery counts as charging. It is idle if the load of other processes is below its number of
+        processors.
+        """
         if Condition.CHARGING in wanted and availability.charging is False:
             return Condition.CHARGING
         if Condition.IDLE in wanted and self._load_of_others() >= (os.cpu_count() or 1):
@@ -80,19 +96,22 @@ class Machine:
         if (seconds := now.elapsed - self._seen.elapsed) > 0:
             # The first four fields are the user and system times of this process and of its children.
             busy = (sum(now[:4]) - sum(self._seen[:4])) / seconds
+            # `busy` is the mean number of processors used since the last call, and `kept` the weight of the old
+            # average.
             kept = math.exp(-seconds / LOAD_SECONDS)
             self._own_load = kept * self._own_load + (1 - kept) * busy
             self._seen = now
         return self._load()[0] - self._own_load
 
     def _batteries(self) -> Iterator[Path]:
-        """Yield the machine's own batteries, and not those of a mouse."""
+        """Yield the folders of the machine's own batteries. That of a mouse, for example, has the scope `Device`."""
         for supply in sorted(self._supplies.glob("*")):
             if _text(supply / "type") == "Battery" and _text(supply / "scope") != "Device":
                 yield supply
 
 
 def _availability_of_a_mac(examples: int) -> Availability:
+    """Return the status from the report of `pmset`, which has the source of power and each battery's percentage."""
     report = subprocess.run(POWER_REPORT, capture_output=True, text=True, check=False).stdout
     level = re.search(r"InternalBattery.*?(\d+)%", report)
     if level is None:

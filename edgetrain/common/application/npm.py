@@ -1,4 +1,10 @@
-"""Install the application's npm packages: the first detector, fonts for generated writers, the CDK's command line."""
+"""Run npm, and install the CDK application's npm packages when one of them is first needed.
+
+`npm_package` finds the CDK's command line for `edgetrain deploy`, the pretrained detector of the built-in task
+`objects`, and the fonts from which handwriting is generated. The web app's build calls `run_npm` in its own folder.
+
+The application's folder is the user's own copy, or else one in the user's cache (`application_dir`).
+"""
 
 import subprocess
 import sys
@@ -10,6 +16,7 @@ from edgetrain.common.application.places import application_dir
 from edgetrain.common.locks import locked
 from edgetrain.errors import BuildFailed, NodeMissing
 
+#: The application's list of exact versions. Processes also lock this file, so that only one of them installs.
 LOCK: Final = "package-lock.json"
 #: npm writes this file at the end of an installation.
 INSTALLED: Final = Path("node_modules", ".package-lock.json")
@@ -30,6 +37,7 @@ def npm_package(name: str) -> Path:
         with locked(project / LOCK):
             if not package.is_dir():  # another process may have installed it while this one waited for the lock
                 sys.stderr.write("edgetrain: installing the application's npm packages (the first time)\n")
+                # This installs exactly the versions in `LOCK`, without the packages for development.
                 run_npm(project, "ci", "--omit=dev")
     return package
 
@@ -60,7 +68,7 @@ def run_npm(folder: Path, *words: str) -> None:
 
 
 def npm_command() -> tuple[list[str], dict[str, str]]:
-    """Find npm next to the CDK's Node.js; return its command and its environment.
+    """Return the words that start npm, and the environment in which it finds a recent Node.js.
 
     Raises:
         NodeMissing: there is no Node.js, or no npm.

@@ -1,4 +1,8 @@
-"""Format numbers and the values of metrics for sentences."""
+"""Format numbers, and the names and values of metrics, for messages, tables and reports.
+
+A *share* is a fraction from 0 to 1, and is shown in per cent. A `name` is a metric's key, such as `balanced_accuracy`.
+`metric_of` returns what is known about that metric: its title for readers, and whether it is a share.
+"""
 
 from math import floor, isfinite, log10
 from typing import Final
@@ -9,7 +13,7 @@ from edgetrain.contracts.metrics import METRICS, OVERLAPS
 #: Numbers outside of this range get an exponent, so that none is wider than ten characters.
 MIN_PLAIN: Final = 1e-4
 MAX_PLAIN: Final = 9_999_999
-#: Keeps a number and its unit on one line of a page.
+#: A non-breaking space. HTML reports pass it as `space`, to keep a number and its unit on one line.
 NO_BREAK: Final = "\u00a0"
 
 
@@ -24,14 +28,20 @@ def plain(value: float | None, digits: int = 3) -> str:
         return str(value)
     if value and not MIN_PLAIN <= abs(value) <= MAX_PLAIN:
         mantissa, exponent = f"{value:.{digits - 1}e}".split("e")
+        # `int` removes the plus sign and the leading zero of the exponent.
         return f"{mantissa}e{int(exponent)}"
     if float(value).is_integer():
         return f"{int(value):,}"
+    # `floor(log10(...)) + 1` digits are before the point, and the decimals make up the rest of `digits`.
     return f"{value:,.{max(0, digits - 1 - floor(log10(abs(value))))}f}"
 
 
 def format_decimal(value: float) -> str:
-    """Format a metric's value without a unit or separators, usually with four decimals."""
+    """Format a metric's value without a unit or separators, usually with four decimals.
+
+    A value below 0.001 gets three significant digits, one from 100 on gets one decimal, and one above `MAX_PLAIN` gets
+    an exponent.
+    """
     if not value or 0.001 <= abs(value) < 100:
         return f"{value:.4f}"
     if abs(value) < 1:
@@ -42,7 +52,7 @@ def format_decimal(value: float) -> str:
 def format_percent(share: float, decimals: int | None = 1, *, space: str = " ") -> str:
     """Format a share in per cent: 0.9 is `90.0 %`. With `decimals=None` it has up to three significant digits.
 
-    A whole percentage is 0 only for none, and 100 only for all.
+    With `decimals=0`, a share between 0 and 1 is never rounded to 0 % or 100 %, which would suggest none or all.
     """
     percent = 100 * share
     if decimals is None:
@@ -53,7 +63,7 @@ def format_percent(share: float, decimals: int | None = 1, *, space: str = " ") 
 
 
 def counted(count: int, one: str, many: str | None = None) -> str:
-    """Format a count with its noun: `1 round`, `2 rounds`."""
+    """Format a count with its noun: `1 round`, `2 rounds`. `many` is the plural, if that is not `one` with an s."""
     plural = many or f"{one}s"
     return f"{count:,} {one if count == 1 else plural}"
 
@@ -77,6 +87,7 @@ def format_apart(name: str, one: float, other: float) -> tuple[str, str]:
 def name_metric(name: str) -> str:
     """Return a metric's title as it is written within a sentence: `balanced accuracy`, but `AUC` and `F1 score`."""
     title = metric_of(name).title
+    # These metrics are counts, such as `false_positives`.
     if name.endswith(("_positives", "_negatives")):
         title = f"Number of {title.lower()}"
     # A title keeps its capital if no lower-case letter follows it, and so do Dice and IoU (`OVERLAPS`).
@@ -84,7 +95,11 @@ def name_metric(name: str) -> str:
 
 
 def spell_metric(name: str) -> str:
-    """Return a metric's name with spaces, and without an ending that only tells its direction: `churn accuracy`."""
+    """Return a metric's name with spaces, for the label of an axis or a row: `mean absolute error`.
+
+    The name of a task's own metric may end in `_share` or `_score`, which says what kind of value it is. Such a metric
+    is spelled by its title, which may leave that ending out: `acc_share` becomes `accuracy`.
+    """
     if name not in METRICS and name.endswith(("_share", "_score")):
         return name_metric(name)
     return name.replace("_", " ")

@@ -1,4 +1,13 @@
-"""Read sound in folders of classes as clients' data."""
+"""Read sound in folders of classes as clients' data.
+
+`edgetrain.datasets.opening` imports this module by the name of the kind of input, `audio`. Imports, sites and devices
+then call `open_source`. `ClassFolders` finds each file's class and client, and holds out the test set; `SoundFolders`
+adds how a file is identified and encoded.
+
+The task's `Sound` settings say how a file becomes examples. An example is a *window* of `window` samples, at `RATE`
+samples a second. A *clip* gives one example, and a longer *recording* gives one every `hop` samples. Each training
+example is followed by a number of `copies`, which are shifted and have noise.
+"""
 
 import hashlib
 from collections import deque
@@ -30,7 +39,7 @@ def find_damage(path: Path) -> str | None:
     """Return why a sound file cannot be decoded to its end, or None."""
     try:
         with path.open("rb") as file:
-            # Decode all blocks, and keep none.
+            # Decode all blocks, and keep none. The error's message calls the file "it".
             deque(decode_file(file, "it"), maxlen=0)
     except InputInvalid as error:
         return str(error)
@@ -39,6 +48,7 @@ def find_damage(path: Path) -> str | None:
     return None
 
 
+#: Which files in the folders are sounds, and what messages call them. `OTHER_ENDINGS` are formats without a decoder.
 FILES: Final = ClassFiles(
     noun="recordings",
     example="clip.wav",
@@ -52,7 +62,7 @@ FILES: Final = ClassFiles(
 
 
 def count_samples(name: str, duration: object) -> int:
-    """Return the samples in an option's duration, such as `1.5s`, or raise `UsageError`."""
+    """Return the number of samples in a duration such as `1.5s`, or raise `UsageError` about the option `name`."""
     return round(parse_duration(duration, option(name)) * RATE)
 
 
@@ -63,7 +73,11 @@ class SoundFolders(ClassFolders):
     files: ClassVar[ClassFiles] = FILES
 
     def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
-        """Sort the files, after refusing a window or a hop that is not the task's."""
+        """Find each file's class and client.
+
+        Raises:
+            UsageError: the options give a window or a hop that is not the task's.
+        """
         self._settings = require_settings(task, Sound)
         for name, samples in (("window", self._settings.window), ("hop", self._settings.hop)):
             if (given := options.input_options.get(name)) is not None and count_samples(name, given) != samples:
@@ -85,9 +99,12 @@ class SoundFolders(ClassFolders):
         return digest.digest()
 
     def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:
-        """Return a file's examples, with their copies if it `is_training`.
+        """Return a file's examples, [examples, window], with their copies if the file is for training.
 
-        Raises `DataFileInvalid` if they are too many.
+        `remarks` collects notes for the user.
+
+        Raises:
+            DataFileInvalid: the examples would take more than `limits.RECORDING_EXAMPLES_BYTES`.
         """
         settings = self._settings
         examples = list[Array]()
@@ -115,10 +132,10 @@ class SoundFolders(ClassFolders):
 
 
 def open_source(task: Task, folder: Folder) -> SoundFolders:
-    """Return the recordings in folders of classes."""
+    """Return the source of clients' examples for a folder with sound files."""
     return SoundFolders(task, folder.path, folder.options)
 
 
 def find_growth(task: Task, folder: Folder) -> Growth:
-    """Return the classes of recordings that the task lacks."""
+    """Return the classes that the folder has and the task lacks, so that they can be added to the task."""
     return find_class_growth(task, folder, FILES)

@@ -2,6 +2,11 @@
 
 `TableSource` in `rows.py` passes each table of an import through one `TableEncoder`. The first table with examples
 settles what the task leaves open: the input columns, their units, and whether rows have sample weights.
+
+A *place* is a column's position in a table. A task may describe its inputs in `columns`, which say how each column
+becomes numbers. A task without them takes plain numbers. A `Form` is what the task expects of a table: those `columns`,
+its classes (`labels`), and the names of the columns with the labels (`learned`). A *gap* is a missing value. A table's
+`notes` are pairs of a sentence for the user and the table's name.
 """
 
 import shlex
@@ -35,7 +40,11 @@ from edgetrain.tasks.base import Task, columns_of
 
 
 class InputColumns(NamedTuple):
-    """The encoding of a table's inputs, and their positions if not all have a name of their own."""
+    """The encoding of a table's inputs.
+
+    Columns are usually found by their names, and `places` is None. It has their positions if a name is empty or
+    repeated.
+    """
 
     columns: Columns
     places: list[int] | None = None
@@ -48,9 +57,9 @@ class EncodedTable:
     Attributes:
         table: its rows that are examples, and the notes about it.
         skipped: the number of rows of each class that the task lacks.
-        examples: None if no row is left.
+        examples: the inputs, the labels, and the sample weights or None. It is None itself if no row is left.
         client_place: the position of the column that names each row's client, if there is one.
-        persons: each row's person, if a column names them.
+        persons: a number for each row, which the rows of one person share; None unless a column names people.
     """
 
     table: Table
@@ -67,6 +76,10 @@ class TableEncoder:
     """
 
     def __init__(self, task: Task, tables: Tables, *, skips_new_classes: bool) -> None:
+        """Prepare to encode `tables`, which has the files and the user's options.
+
+        With `skips_new_classes`, rows of classes that the task lacks are skipped and counted, and not refused.
+        """
         self._task = task
         self._tables = tables
         self._skips_new_classes = skips_new_classes and task.kind == "classification"
@@ -75,11 +88,13 @@ class TableEncoder:
             label_column = task.label_column
         form = Form.create(task.name, task.kind, task.labels, label_column, columns_of(task))
         self.form = replace(form, heads=task.output_heads)
+        # The options for reading the files, with the names and words that the task expects in them.
         self.reading = self.form.adapt_reading(tables.options.reading)
 
     @cached_property
     def _first(self) -> tuple[Table, list[int]] | None:
         """The first table with examples, and the positions of its labels and weights."""
+        # The remarks and the counts of skipped rows are dropped here, because the import reads this table again.
         for _, read in self._tables.read(self.reading, Remarks()):
             table, _, _, label_places = self.form.extract_labels(self._adapt(read, Counter()))
             if len(table):
@@ -113,8 +128,10 @@ class TableEncoder:
         if self._first is None:
             raise DataFileInvalid(f"task {self._task.name}: the tables have no rows with labels: expected at least one")
         table, label_places = self._first
+        # These are the places of the column of clients, of the ignored columns, and of those of `--keep-column`.
         client, ignored, kept = self._tables.places(table)
         others = [place for place in range(len(table.names)) if place not in (*label_places, client, *ignored)]
+        # This chooses as many columns as the model has inputs, and leaves out words and ids if there are too many.
         places = plain_inputs(table, others, self._task.x.size, self._task.name, kept)
         names = [table.names[place] for place in places]
         if not all(names) or len(set(names)) < len(names):
@@ -122,7 +139,7 @@ class TableEncoder:
         return InputColumns(choose_columns(self._task, table.where, names, earlier_columns))
 
     def encode(self, table: Table, inputs: InputColumns | None) -> EncodedTable:
-        """Return a table's examples. `inputs` is None if no table has any.
+        """Return a table's examples. `inputs` is the result of `choose_inputs`, or None if no table has examples.
 
         Raises:
             DataFileInvalid: a column is missing, or a value does not fit the task or the first table.
@@ -138,6 +155,7 @@ class TableEncoder:
         if self.is_weighted != (weights is not None):
             raise DataFileInvalid(f"{table.where}: expected the column {SAMPLE_WEIGHT} in all tables, or in none")
         origin = "the task" if self.form.columns else "the first table"
+        # `place` raises if a column is missing. Its second argument is what that message expects.
         places = inputs.places or [table.place(name, f"the columns of {origin}") for name in inputs.columns.names]
         x = self._encode_inputs(table, inputs.columns, places)
         used = [*places, *label_places, client_place]
@@ -154,7 +172,11 @@ class TableEncoder:
         return inputs.columns.encode(table), y
 
     def _adapt(self, table: Table, skipped: Counter[str]) -> Table:
-        """Fit a table that is older or newer than the task to it. Rows with new classes are counted in `skipped`."""
+        """Return a table that fits the task, although it may be older or newer than the task.
+
+        With `skips_new_classes`, rows of classes that the task lacks are dropped, and counted in `skipped`. Columns
+        that were added to the task later, and that the table lacks, are filled with gaps.
+        """
         if self._skips_new_classes and (place := table.find(self.form.learned[0])) is not None:
             table, counts = skip_new_classes(table, place, Classes(self.form.labels))
             skipped.update(counts)
@@ -167,6 +189,8 @@ class TableEncoder:
         x = columns.encode(table, places)
         if self._first is not None:
             _check_units(table, places, self._first[0])
+        # Plain numbers have to be finite, and within the task's range. `outside` is the row and the input of the first
+        # one that is not.
         if self.form.columns is None and (outside := first_outside(x, self._task.x_range)) is not None:
             cell = table.cell(outside[0], places[outside[1]])
             raise DataFileInvalid(f"{cell}: expected {expected_number(self._task.x_range)}")
@@ -177,7 +201,9 @@ class TableEncoder:
     def _check_clocks(self, table: Table, places: list[int]) -> None:
         """Refuse a clock among the inputs, because a model could learn a log's labels from the time alone (ADR 61).
 
-        It is only noted if the task names it, or if a site or a device reads the table, which cannot change the task.
+        A *clock* is a column of numbers that only tell the time, such as Unix times. `--keep-column` allows one. There
+        is a note in place of the error if the task's `columns` have the clock, if the column has no name for that
+        option, or if a site or a device (an `owner`) reads the table, because it cannot change the task.
         """
         # The third result of `places` has the columns of `--keep-column`.
         kept = self._tables.places(table)[2]
@@ -213,6 +239,7 @@ def _note_rounding(table: Table, places: list[int]) -> None:
     """Add a note to the table for each column with whole numbers that float32 cannot hold."""
     for place in places:
         values = table.numbers(place).values
+        # float32 holds all whole numbers up to `EXACT`, so only larger ones can change.
         large = clip_to_float32(values[np.abs(values) > EXACT])
         if (large % 1 == 0).all() and (large.astype(np.float32) != large).any():
             note = f"Whole numbers of {table.describe_column(place)} above {EXACT:,} are rounded to float32"

@@ -1,6 +1,9 @@
 """Modules shared by the function processes of the embedded cloud: it imports this module once, then forks.
 
 Functions start three times as fast this way and share memory. Lambda never imports this module.
+
+`deployment/process.py` gives this module's name to the cloud. Importing it is its whole effect, so the imports that
+look unused are needed. A module that is missing here still works: each function's process then imports it.
 """
 
 from typing import Final
@@ -31,8 +34,10 @@ from edgetrain.deployment.handlers.descriptions import new_session
 #: Services that nearly all functions use.
 USUAL: Final = ("dynamodb", "s3")
 
-build_contracts()  # otherwise each fork would build its own
+build_contracts()  # builds pydantic's validators now; otherwise each fork would build its own on first use
 
+# The clients below are discarded, and send no request. Creating them fills the cache of AWS's service descriptions that
+# all sessions from `new_session` share.
 _session = new_session()
 _session.set_credentials("none", "none")  # otherwise botocore would search for credentials
 for _service in USUAL:

@@ -1,4 +1,12 @@
-"""Find which of a task's numbers a private run centres and scales."""
+"""Find which of a task's numbers a private run centres and scales.
+
+A run with DP-SGD may spend its first rounds on estimating, with noise, the centre and the scale of each numeric input,
+and of a regression's labels. `scaler.py` makes and applies that estimate. The `Layout` tells it where these numbers are
+in an example.
+
+`spec.seen` is what the layers that learn get for an example: the *features*, which are the output of a model's frozen
+layers, or else the model's input. A table's column may give several inputs. A *gap* is a missing value.
+"""
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -21,9 +29,9 @@ class Layout:
         places: Their positions among the layer's inputs.
         means: What the model subtracts from each before that layer.
         deviations: What it then divides each by.
-        gapped: Those of them that have an input which marks gaps. It follows them directly.
+        gapped: The indices into `places` of those whose next input marks their gaps.
         labels: The number of labels that are scaled; 0 unless the task is a regression.
-        has_columns: Whether they are columns.
+        has_columns: Whether the scaled inputs are a table's columns of numbers, and not simply all inputs.
         has_silence: Whether the model ignores an example whose features are all zero.
     """
 
@@ -52,7 +60,7 @@ class Layout:
 
 
 def find_columns(spec: TaskSpec) -> "Columns | None":
-    """Return a task's columns, if each input of the layers that learn is one of their inputs."""
+    """Return a task's columns if the layers that learn get exactly as many inputs as these give; otherwise None."""
     if TABLE_COLUMNS not in spec.preprocessing:
         return None
     # Imported here, so that the functions of other runs start without the readers of tables.
@@ -66,6 +74,7 @@ def find_layout(spec: TaskSpec) -> Layout:
     """Return the layout of a task. Categories, dates and words are between -1 and 1 already, and stay as they are."""
     labels = spec.y[0].size if spec.kind == "regression" else 0
     if (columns := find_columns(spec)) is None:
+        # Without columns, all inputs are scaled. None has a gap, and they are taken as they are: mean 0, deviation 1.
         size = spec.seen.size
         has_silence = find_kind(spec).has_silence
         return Layout(np.arange(size), np.zeros(size), np.ones(size), np.arange(0), labels, has_silence=has_silence)

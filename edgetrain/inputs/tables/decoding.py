@@ -1,7 +1,11 @@
 """Turn an example's numbers back into the cells of its row, as far as they determine them.
 
-This reverses `Columns.encode`, so that a stored example can be shown to a person. Free text and unknown categories
-cannot be restored, and appear as placeholders.
+This reverses `Columns.encode`, so that a report can show a stored example to a person
+(`server/reports/image_files.py`). Free text and unknown categories cannot be restored, and appear as placeholders.
+
+An example is a flat vector with the *inputs* of each column in turn. A number has one input, a category one for each
+known value (one-hot), and a text one for each bucket into which its words are hashed. A date has inputs for each of its
+`parts`. A *gap* is a missing value; a column with `gaps` has one more input, which is 1 for it.
 """
 
 import math
@@ -26,6 +30,7 @@ def decode_row(columns: Columns, example: Array) -> dict[str, str]:
     cells = {}
     end = 0
     for column in columns.columns:
+        # `scales` has one entry for each of the column's inputs, apart from the mark of gaps.
         inputs = example[end : end + len(column.scales)]
         end += len(inputs) + column.gaps
         # The input that marks a gap is the column's last.
@@ -41,7 +46,10 @@ def format_input(value: float) -> str:
 
 
 def _decode_cell(column: Column, inputs: Array) -> str:
+    """Return the text of one column from its `inputs`, which do not include the mark of gaps."""
     if isinstance(column, Number):
+        # The number is written as in the training data. If they had a point between thousands, the decimal mark is a
+        # comma.
         implied_mark = "," if column.thousands == "." else "."
         digits = format_input(inputs[0]).replace(".", column.decimal or implied_mark)
         return column.unit + digits if column.unit.endswith(PREFIXES) else f"{digits} {column.unit}".rstrip()
@@ -56,8 +64,12 @@ def _decode_date(column: Date, inputs: Array) -> str:
     """Return the day and time, or those parts of them that the model gets.
 
     Without its year, a season may be off by a day.
+
+    The part `TREND` is one input, the years since `START`, 1 January 2000. Each other part is a position in a cycle
+    (`hour` in the day, `weekday` in the week, `season` in the year), as the sine and the cosine of an angle.
     """
     values = iter(inputs.tolist())
+    # For each part: the seconds since `START`, or since the beginning of its cycle. All cycles begin at `START`.
     seconds = dict[str, float]()
     for part in column.parts:
         if part == TREND:
