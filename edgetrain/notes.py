@@ -1,4 +1,9 @@
-"""Sentences with a code, so that the program never has to search its own words (ADR 28)."""
+"""Sentences with a code, so that the program never has to search its own words (ADR 28).
+
+Readers of data and other parts of Edgetrain explain what they did in sentences for the user. Some later code has to
+recognise one of these, for example to add advice or to hide it. Such a sentence is created as a `Note`, which is a
+`str` with a code, and is recognised with `has_code` or `find_note`. So its wording can change freely.
+"""
 
 from typing import Literal, Self
 
@@ -6,31 +11,31 @@ from typing import Literal, Self
 NoteCode = Literal[
     # What a reader of data has left out or changed.
     "skipped_column",  # the subject is the column's name
-    "unknown_categories",  # the same
-    "unmarked_gaps",
-    "other_classes",
-    "without_label",
-    "without_window",
-    "dips",
+    "unknown_categories",  # the subject is the column's name
+    "unmarked_gaps",  # missing values were filled, and no input of the task marks them
+    "other_classes",  # examples of classes that the task lacks were skipped
+    "without_label",  # rows without a label were skipped
+    "without_window",  # logs were skipped that have no whole window with a label
+    "dips",  # rows in which a running total falls give no forecast
     "irregularity",  # of a log: the subject is the remark, and the amount says how often it applies
     "rows",  # the place that a remark is about: the amount is the number of its rows
     # How a test set was chosen.
-    "trained_on_test_names",
-    "sides_kept",
-    "other_input_settings",
-    "known_clients",
-    "own_test_set",
+    "trained_on_test_names",  # data that are named like a test set were used for training
+    "sides_kept",  # examples of earlier imports stay in the training or the test set
+    "other_input_settings",  # the input's settings have changed, so recordings may have moved between those sets
+    "known_clients",  # the test examples are from clients that also train
+    "own_test_set",  # owners chose the test examples for an earlier version's columns and classes
     # Why a column is no input of a generated task.
     "free_text",
-    "too_many_values",
+    "too_many_values",  # more different values than are counted
     "many_categories",  # the amount is the limit
-    "mostly_different",
-    "unusable_column",
+    "mostly_different",  # most values differ, as ids do
+    "unusable_column",  # it is empty, for example, or has durations
     "unnamed_column",  # the subject is what messages call the column
     # Other reasons.
     "option_of_new_task",  # a refusal: the subject is its reason, without the advice
-    "deletion_unconfirmed",
-    "own_model",
+    "deletion_unconfirmed",  # an item is kept, because the user has not confirmed its deletion
+    "own_model",  # a device's owner runs another version, with `device run --model`
     # Messages that their reader may show differently. No record stores these.
     "routine_step",  # of a deployment or a setup
     "unnamed_input",  # it begins with "the input": the subject is the rest of the sentence
@@ -74,15 +79,16 @@ def has_code(text: object, *codes: NoteCode) -> bool:
 
 
 def mark_routine(step: str) -> Note:
-    """Return the report of a step that is not worth showing among many others, as those of `edgetrain up`."""
+    """Return a line of progress as a note that a command with many steps, such as `edgetrain up`, may hide."""
     return Note(step, "routine_step")
 
 
 def describe_fault(name: str, fault: str, *, position: str = "") -> str:
     """Return the sentence that an input or an example has a fault.
 
-    If `name` is only a stand-in, the sentence is a note with the fault as its subject. A caller that knows the input's
-    file can then word the sentence with a better name.
+    `name` may be only a stand-in such as "the input", which is a note with the code `unnamed_input` or
+    `unnamed_example`. The sentence is then a note with that code, and with the fault as its subject. So a caller that
+    knows the input's file can word the sentence with a better name.
 
     Args:
         name: what the sentence is about.

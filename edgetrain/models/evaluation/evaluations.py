@@ -1,7 +1,15 @@
 """Build the result of `edgetrain evaluate`: a version's metrics on some examples, with a verdict.
 
-The examples may be local files, or be measured by a run without rounds. The verdict recalls the score with which the
-version was published, and suggests that the data have changed if the new score is clearly worse.
+Nothing is measured here. `sdk/models/evaluating.py` measures local files, and calls `describe_evaluation`. Examples in
+the cloud, at sites or on devices are measured by a *run without rounds*, which trains nothing, and whose records go to
+`describe_run_evaluation`. `join_evaluations` makes the final document from one or two such results.
+
+A *verdict* says in words how good the model is. Its `advice` is the one thing to try next, its `remarks` add details,
+and its `caveats` say why the figures may mislead. Here it also recalls the score with which the version was published,
+and suggests that the data have changed if the new score is clearly worse.
+
+`quality` has the results in detail, such as the counts by class: a `Quality` for a detector, and an `Assessment` for
+any other model. *Omissions* are examples that the readers have left out, such as those of classes that the task lacks.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,6 +32,7 @@ from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
 from edgetrain.notes import has_code
 
+#: The remark for a score that is clearly worse than the published one. `describe_evaluation` adds its ending.
 CHANGED: Final = (
     "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them"
 )
@@ -54,8 +63,8 @@ def describe_evaluation(
         tested_by: where they were measured.
         deviation: the standard deviation of the noise that sites have added to the metrics.
         notes: sentences that are passed on to the result.
-        learner: the name of the learner that has trained the version. The published spec of a solved network does not
-            have it.
+        learner: the name of the learner that has trained the version. It is needed for a network whose last layer
+            `Linear` has solved, because the published spec of that does not name the learner.
     """
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
     learner = learner if spec.learner is None else spec.learner.name
@@ -70,10 +79,12 @@ def describe_evaluation(
         data_changed = f"{CHANGED} together with the earlier ones."
     if published is not None and metric in published.metrics and metric in metrics:
         published_score = published.metrics[metric]
+        # A score from folds of clients is that for clients on which the model was not trained.
         whom = " for new clients" if published.is_from_folds else ""
         remarks.append(
             f"When it was published, its {name_metric(metric)} was {format_metric(metric, published_score)}{whom}."
         )
+        # This is the published score's confidence interval. Without one, the score itself is compared.
         low, high = published.intervals.get(metric, (published_score, published_score))
         # The published score counts as better only if even the worse end of its interval is.
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
@@ -88,8 +99,10 @@ def describe_evaluation(
         remarks += list_omission_remarks(quality, spec.task, is_noisy=deviation is not None)
         if isinstance(quality, Assessment):
             remarks += list_threshold_remarks(quality.thresholds, quality)
+    # Both the advice and that remark suggest another training, which would spend more of the privacy budget.
     if published is not None and published.is_private and (advice or data_changed in remarks):
         remarks.append(SPENDS_MORE)
+    # The baseline is what a trivial answer scores. A detector has it among its metrics.
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
     return Evaluation(
         task=spec.task,
@@ -106,14 +119,17 @@ def describe_evaluation(
 
 
 def describe_findings(spec: TaskSpec, findings: Findings, min_score: float, tested_by: TestedBy) -> Quality:
-    """Return the results of a detector at its own threshold."""
+    """Return the results of a detector at its own threshold.
+
+    `findings` are its counts of right, wrong and missed boxes, among the detections with at least `min_score`.
+    """
     return Quality(
         task=spec.task, model=spec.model, min_score=min_score, chosen_on="version", test=findings, tested_by=tested_by
     )
 
 
 def find_quality(spec: TaskSpec, reported: ReportedRound, tested_by: TestedBy) -> ModelResults | None:
-    """Return the counts in the record of a run without rounds, if it has any."""
+    """Return the detailed results in `reported`, the record of a run without rounds, or None if it has none."""
     if reported.findings is not None and reported.min_score is not None:
         quality = describe_findings(spec, reported.findings, reported.min_score, tested_by)
         return quality.model_copy(update={"omissions": reported.omissions})
@@ -123,7 +139,11 @@ def find_quality(spec: TaskSpec, reported: ReportedRound, tested_by: TestedBy) -
 def describe_run_evaluation(
     run: RunRecord, spec: TaskSpec, reported: ReportedRound, whole: RunQuality | None = None
 ) -> Evaluation:
-    """Return the results of a run without rounds. `whole` also has single examples of the imported test set."""
+    """Return the results of a run without rounds, which has measured its base version.
+
+    `reported` is the run's record of the metrics. `whole` is its `quality.json`, if it has one. That replaces the
+    detailed results in `reported`, because it also has single examples of the imported test set.
+    """
     tested_by: TestedBy = "cloud"
     if run.input.sites:
         tested_by = "sites"
@@ -144,6 +164,7 @@ def describe_run_evaluation(
         deviation=reported.deviation,
         notes=reported.remarks(),
     )
+    # `measured_as` is set if the version does not fit the task's current program, and had to be measured another way.
     caveats = () if run.measured_as is None else run.measured_as.read_caveats()
     verdict = append_caveats(evaluation.verdict, [*map(str, caveats)])
     return evaluation.model_copy(
@@ -164,6 +185,8 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
         return EvaluationDocument(**vars(first))
     # Noise changes the number of examples, so noisy results may differ in it.
     is_counted_alike = first.examples == second.examples or first.metrics_deviation is not None
+    # With `has_own_test_set`, the owners chose the test examples for an earlier version's columns and classes. The two
+    # versions may then have been measured on different examples.
     has_own_test_set = first.has_own_test_set or second.has_own_test_set
     caveats = (*first.verdict.caveats, *second.verdict.caveats)
     comparison = compare_metrics(

@@ -2,6 +2,9 @@
 
 The file has an input and the model's answer to it. Every machine that loads the version must get the same answer,
 within a tolerance (`self_test.py`). Making it needs only the model, not the predictor's input readers.
+
+PublishModel, a central training's job and the conversion to int8 call `make_self_test`. The export to ONNX calls its
+two steps, `find_finite_answer` and `encode_self_test`, itself.
 """
 
 import math
@@ -18,8 +21,8 @@ from edgetrain.models.detection.centres import BOXES
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 
-#: How many numbers of its input, and of its answer, a test stores at most.
-#: The input is tiled; a prime makes an image's rows differ.
+#: The most numbers of its input, and of its answer, that a test stores. The input is repeated to fill an example, and a
+#: prime length makes an image's rows differ.
 MAX_TEST_NUMBERS: Final = 251
 #: The fraction of an answer's largest number by which machines may differ, and the smallest absolute tolerance.
 RELATIVE_TOLERANCE = 0.01
@@ -39,9 +42,12 @@ def make_self_test(model: bytes, spec: TaskSpec, share: float = RELATIVE_TOLERAN
     Raises:
         ProgramInvalid: it is not a model.
     """
+    # `in_place` saves the memory for a faster copy of the weights, which a few calls do not need.
     loaded = FrozenModel(model, in_place=True)
-    # A detector's logits jump where two neighbours are almost equal, so machines may disagree on them.
+    # A detector is tested by its boxes. Its logits jump if two neighbouring cells are almost equal, because only the
+    # higher one is kept, so machines may disagree on them.
     output = loaded.output(BOXES if spec.kind == "detection" else LOGITS)
+    # A detector takes pixel values. Any other task may declare the range of its inputs.
     bounds = (0, 255) if spec.kind == "detection" else spec.preprocessing.get(X_RANGE)
     found = find_finite_answer(loaded, output, bounds)
     return None if found is None else encode_self_test(found, output, spec.x.size, share)
@@ -60,6 +66,7 @@ def encode_self_test(found: tuple[Array, Array], output: str, size: int, share: 
     # Only each `every`th number of the answer is stored.
     every = math.ceil(len(answer) / MAX_TEST_NUMBERS)
     test = SelfTest(
+        # An example may have fewer numbers than were made up.
         input=numbers[:size].tolist(),
         output=output,
         every=every,

@@ -1,4 +1,12 @@
-"""The user's AWS credentials: load those that the CDK would use, and explain why they do not work."""
+"""The user's AWS credentials: load those that the CDK would use, and explain why they do not work.
+
+`connection.py` and the doctor open their sessions with `open_settings`, and call `load_credentials`. The doctor and the
+command line's handler of errors (`cli/failures.py`) call `explain_credentials`.
+
+A *profile* is a section of the user's AWS configuration. It may have keys, name a sign-in (`aws login` or SSO) or a
+program that prints keys (`credential_process`), or name a role that is assumed with the credentials of its
+`source_profile`. Such a role may ask for an MFA code. Keys in the environment take precedence over the profile.
+"""
 
 import os
 import shlex
@@ -11,18 +19,21 @@ from botocore.session import Session
 
 from edgetrain.storage.failures import TRANSIENT, code_of, message_of
 
+#: The error codes with which AWS's services reject credentials. Services differ in their codes for one cause.
 EXPIRED: Final = frozenset({"ExpiredToken", "ExpiredTokenException"})
 UNKNOWN_KEY: Final = frozenset({"InvalidAccessKeyId", "InvalidClientTokenId", "UnrecognizedClientException"})
 WRONG_SIGNATURE: Final = frozenset({"InvalidSignatureException", "SignatureDoesNotMatch"})
 #: The requests with which botocore turns a profile into credentials.
 SIGN_IN_REQUESTS: Final = frozenset({"AssumeRole", "AssumeRoleWithWebIdentity", "GetRoleCredentials", "CreateToken"})
+#: botocore's errors for a sign-in that is missing or has expired.
 SESSION_ERRORS: Final = (exceptions.LoginError, exceptions.SSOError, exceptions.TokenRetrievalError)
+#: botocore's errors for a configuration that is invalid or incomplete.
 SETTINGS_ERRORS: Final = (
     exceptions.ConfigParseError,
     exceptions.InvalidConfigError,
     exceptions.PartialCredentialsError,
 )
-#: botocore's names for a role's profile and for `credential_process`.
+#: botocore's names for two providers of credentials: a profile's role, and its `credential_process`.
 ROLE = "assume-role"
 PROCESS = "custom-process"
 
@@ -50,15 +61,16 @@ def load_credentials(session: Any) -> Any:
     This may run a program, or ask for an MFA code.
 
     Raises:
-        BotoCoreError, ClientError: they cannot be loaded.
-            botocore itself lets Python's errors pass, which do not name the profile.
+        BotoCoreError, ClientError: the keys cannot be loaded. botocore lets some of Python's own errors pass, which do
+            not show that the profile is at fault. These are converted, so that `explain_credentials` recognises them.
     """
     try:
         credentials = session.get_credentials()
         return None if credentials is None else credentials.get_frozen_credentials()
-    except EOFError as error:
+    except EOFError as error:  # the prompt for the MFA code has found no input
         raise exceptions.CredentialRetrievalError(provider=ROLE, error_msg="no MFA code was entered") from error
     except exceptions.ParamValidationError as error:
+        # botocore has refused to send the request for the role. `TokenCode` is its parameter for the MFA code.
         if "TokenCode" not in str(error):
             raise exceptions.InvalidConfigError(error_msg=str(error)) from error
         raise exceptions.CredentialRetrievalError(provider=ROLE, error_msg="the MFA code is too short") from error
@@ -71,7 +83,7 @@ def load_credentials(session: Any) -> Any:
 
 
 def needs_mfa_code() -> bool:
-    """Return whether the credentials are those of a role that asks for a code."""
+    """Return whether the credentials are those of a role that asks for an MFA code."""
     return not _has_keys_in_environment() and _find_profile("mfa_serial") is not None
 
 
@@ -101,18 +113,22 @@ def explain_credentials(error: BaseException) -> Problem | None:
 
 
 def _explain_refusal(error: exceptions.ClientError) -> Problem | None:
+    """Explain an error that AWS has answered with, or return None if the credentials are not its cause."""
     code = code_of(error)
     rejected = f"AWS rejects the credentials: {code}"  # its message may repeat the session's token
     if code in EXPIRED:
         return Problem(rejected, _advise_sign_in())
+    # AWS also does not know a valid key in a region that the account has not enabled.
     if code in UNKNOWN_KEY:
         return Problem(rejected, f"{_advise_sign_in()}; if they are right, enable the region for the account")
     if code in WRONG_SIGNATURE:
         return Problem(rejected, "check the secret key, and this machine's clock")
+    # Any other refusal is about credentials only if it answers a request for them, and if a retry would not help.
     if error.operation_name not in SIGN_IN_REQUESTS or code in TRANSIENT:
         return None
     if error.operation_name == "AssumeRole" and not _find_profile("role_arn"):  # a command's own request
         return None
+    # This request renews the token of an SSO session.
     if error.operation_name == "CreateToken":
         return Problem("your AWS session is missing or has expired", _advise_sign_in())
     cause = f"AWS refuses the role: {message_of(error) or code}"
@@ -122,6 +138,7 @@ def _explain_refusal(error: exceptions.ClientError) -> Problem | None:
 
 
 def _explain_retrieval(error: exceptions.CredentialRetrievalError) -> Problem:
+    """Explain why a provider, such as a role or a `credential_process`, has returned no credentials."""
     details: Mapping[str, Any] = error.kwargs
     provider = details["provider"]
     reason = " ".join(str(details["error_msg"]).split()).rstrip(".")
@@ -159,7 +176,8 @@ def _find_profile(*settings: str) -> str | None:
     session = open_settings()
     profiles: dict[str, Mapping[str, Any]] = dict(session.full_config["profiles"])
     name = session.profile or "default"
-    while (profile := profiles.pop(name, None)) is not None:  # a profile may be its own source
+    # Each visited profile is removed, so that the search ends even if a profile is its own source.
+    while (profile := profiles.pop(name, None)) is not None:
         if any(setting in profile for setting in settings):
             return str(name)
         name = profile.get("source_profile")

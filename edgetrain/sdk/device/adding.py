@@ -2,6 +2,11 @@
 
 One bad file would stop training. So the new files are first read by training's own readers in a temporary *trial*
 folder: by themselves, and the first time also together with the earlier files. Only then are they stored.
+
+`data` is the folder that the device trains on, and `settings` are the owner's settings for reading it. A `predictor`
+runs the device's current version, and has the task's description, `spec`. `example_files.py` and `example_boxes.py`
+convert the caller's rows and labels into files, which are passed around as a mapping from a relative path to the
+content. A *format* is a way to store labelled examples, such as `csv`, `images` or `coco`.
 """
 
 import fcntl
@@ -31,7 +36,8 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.device.example_boxes import are_boxes, convert_boxes
 from edgetrain.sdk.device.example_files import ExampleFiles, convert_examples, name_typed_csv
 
-#: Rows join a file up to this size. It is written anew each time, so that no reader sees half a row.
+#: New rows are added to an earlier CSV file while it is smaller than this. The whole file is replaced each time, so
+#: that no reader sees half a row.
 MAX_JOINED_BYTES: Final = 32 * limits.KIB
 
 
@@ -39,7 +45,7 @@ class ExampleFolder:
     """Adds examples to a folder, while other threads and processes may do so, or train on it."""
 
     def __init__(self) -> None:
-        #: The folder, the settings and the task for which new files were read together with the earlier ones.
+        #: The folder, the settings and the task for which `_check_together` has last succeeded.
         self._checked: tuple[Path, SiteData, TaskSpec] | None = None
 
     def add(
@@ -47,7 +53,8 @@ class ExampleFolder:
     ) -> tuple[Path, ...]:
         """Check new examples, store them in the folder `data`, and return the written files. This is `Device.add`.
 
-        `predictor` is that of the running version; without one, only the form is checked.
+        `rows` are the inputs, such as rows of a table or images. `predictor` is that of the running version. Without
+        one the task is unknown, so only the files' form is checked.
         """
         spec = None if predictor is None else predictor.spec
         if spec is not None and spec.reads_own_data:
@@ -66,15 +73,21 @@ class ExampleFolder:
     def _prepare_files(
         self, data: Path, settings: SiteData, predictor: Predictor | None, rows: Any, labels: Any
     ) -> Mapping[str, bytes]:
+        """Convert the examples into files, check them, and return their contents by their paths below `data`.
+
+        Nothing is written to `data`. A detector's files are not read in a trial folder: `convert_boxes` checks them.
+        """
         spec = None if predictor is None else predictor.spec
         classes = () if predictor is None else predictor.interface.labels
         # `present` is the format of the examples that the folder has already, or None if it has none.
         formats = open_undivided(data, settings).formats(None if spec is None else make_reader_task(spec))
         present = formats[0] if formats else None
+        # Without a version, only the labels can show whether the examples are a detector's.
         is_detector = are_boxes(labels) if predictor is None else predictor.detector is not None
         if is_detector:
             boxes = convert_boxes(rows, labels, data, classes)
-            if present in BOXES:  # images without objects show no format
+            # `BOXES` has the formats of annotations. A folder that has only images without objects shows none of them.
+            if present in BOXES:
                 _require_format(data, present, boxes)
             return boxes.files
         new = convert_examples(rows, labels, predictor, settings, present)
@@ -93,6 +106,7 @@ class ExampleFolder:
 
 @contextmanager
 def _lock_folder(folder: Path) -> Iterator[None]:
+    """Hold an exclusive lock on the folder itself, so that only one thread or process adds examples at a time."""
     handle = os.open(folder, os.O_RDONLY)
     try:
         fcntl.flock(handle, fcntl.LOCK_EX)
@@ -102,6 +116,7 @@ def _lock_folder(folder: Path) -> Iterator[None]:
 
 
 def _require_format(data: Path, present: str | None, new: ExampleFiles) -> None:
+    """Raise `InputInvalid` if the folder has examples in another format (`present`) than the new ones."""
     if present not in (None, new.format):
         raise InputInvalid(
             f"the examples in {data} have the format {present}, and the new ones {new.format}: "
@@ -110,7 +125,10 @@ def _require_format(data: Path, present: str | None, new: ExampleFiles) -> None:
 
 
 def _choose_place(data: Path, classes: tuple[str, ...]) -> str:
-    """Return the beginning of new files' paths: the subfolder for training, if the data have one."""
+    """Return the beginning of new files' paths: the subfolder for training, such as `train/`, or else "".
+
+    A subfolder with the name of one of the task's `classes` is never taken for it.
+    """
     splits = splits_among_classes([folder.name for folder in folders_in(data) if folder.name not in classes])
     return next((f"{name}/" for name, split in splits.items() if split is Split.TRAINING), "")
 
@@ -119,7 +137,8 @@ def _choose_place(data: Path, classes: tuple[str, ...]) -> str:
 def _open_trial(files: Mapping[str, bytes], earlier: Path | None = None) -> Iterator[Path]:
     """Yield a temporary folder with new files, and with links to those of an `earlier` folder.
 
-    Messages do not name it.
+    A new file replaces an earlier one of the same name. A `DataFileInvalid` from the block becomes an `InputInvalid`,
+    whose message says "the input" or names `earlier` in place of the temporary paths.
     """
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as temporary:
         trial = Path(temporary).resolve()
@@ -142,7 +161,7 @@ def _open_trial(files: Mapping[str, bytes], earlier: Path | None = None) -> Iter
 
 
 def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -> None:
-    """Raise `InputInvalid` unless training takes all new examples."""
+    """Read only the new files, and raise `InputInvalid` unless training would use all their examples."""
     with _open_trial(new.files) as trial:
         if spec is None:
             if new.format in ("csv", "npz"):  # images and sounds have been opened
@@ -150,6 +169,7 @@ def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -
                 DataFolder(trial, lambda _: None, settings)
             return
         read = read_opened_examples(open_undivided(trial, settings), spec, settings, as_in_a_policy)
+        # `read.files` has the file of each example, so a file that is missing there has given no example.
         lacks_file = read.files is not None and len({*read.files}) < len(new.files)
         if len(read.x) < new.count or (lacks_file and not _joins_files(spec)):
             raise DataFileInvalid(". ".join(["training would skip some examples", *read.notes]))
@@ -158,7 +178,8 @@ def _check_alone(new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -
 def _check_together(data: Path, files: Mapping[str, bytes], settings: SiteData, spec: TaskSpec) -> None:
     """Raise `InputInvalid` unless training takes both the new files and those that it took before.
 
-    Files that can be read by themselves may be skipped next to files in another layout.
+    A reader chooses one layout for a whole folder. So it may skip files that it can read by themselves, if they are
+    next to files in another layout.
     """
     if not any(files_below(data)):
         return
@@ -181,13 +202,18 @@ def _joins_files(spec: TaskSpec) -> bool:
 
 
 def _list_used_files(data: Path, settings: SiteData, spec: TaskSpec) -> set[Path]:
+    """Return the files in a folder from which training would get at least one example."""
     with for_the_owner(as_in_a_policy):
         parts = open_undivided(data, settings).source(make_reader_task(spec))
         return {file for part in parts if part.files is not None for file in part.files}
 
 
 def _join_rows(folder: Path, new: ExampleFiles, settings: SiteData, spec: TaskSpec | None) -> Mapping[str, bytes]:
-    """Return the latest file with the same columns, extended by the new rows; or the next file, if that one is full."""
+    """Return the one CSV file to write for new rows, by its name in `folder`.
+
+    It is the latest file with the same header, extended by the new rows. If there is none, or that one is full or was
+    edited, it is a new file with the next number.
+    """
     (body,) = new.files.values()
     header = new.header or b""
     # The files are numbered with six digits, so the last name is the latest file.
@@ -203,7 +229,10 @@ def _join_rows(folder: Path, new: ExampleFiles, settings: SiteData, spec: TaskSp
 
 
 def _store(data: Path, files: Mapping[str, bytes]) -> tuple[Path, ...]:
-    """Write all files under hidden names, and then rename them in their order."""
+    """Write all files under hidden names, rename them in their order, and return their paths.
+
+    Training skips hidden files, so it never reads half a file. No file is renamed unless all could be written.
+    """
     disk = Disk()
     drafts = {data / f"{DRAFT}{at}{UNFINISHED}": name for at, name in enumerate(files)}
     try:

@@ -1,4 +1,12 @@
-"""The doctor's finding on the release that wrote a deployment."""
+"""The doctor's finding on the release of Edgetrain that wrote a deployment.
+
+`edgetrain doctor` prints one `Finding` for each topic: its level, the topic, what was found, and what to do.
+`judge_release` makes the one that compares the deployment's release with the one installed on this machine.
+
+A deployment may record its release. Otherwise the release is inferred from its templates, which may only give a range
+from `oldest` to `newest`. The *steps* are what a user has to do for an upgrade. They are listed in `PAGE`,
+docs/upgrading.md, in sections with titles "From RELEASE".
+"""
 
 from typing import Final
 
@@ -14,7 +22,10 @@ HOW_TO_UPGRADE: Final = (
 
 
 def judge_release(release: DeployedRelease) -> Finding:
-    """Warn unless the deployment has the installed release. After an upgrade, name its steps without a warning."""
+    """Return a finding that is `ok` if the deployment has the installed release, and otherwise a warning.
+
+    An unfinished upgrade is a warning, too. After a finished one, the finding names its steps without a warning.
+    """
     # `oldest` is the deployment's release. If only a range is known, it is the lower end, and `newest` the upper one.
     found = describe_release(release)
     if release.oldest == release.installed and release.is_upgrade_unfinished:
@@ -38,7 +49,7 @@ def judge_release(release: DeployedRelease) -> Finding:
 
 
 def describe_release(release: DeployedRelease) -> str:
-    """Return a deployment's release, and how sure that is."""
+    """Return the words for a deployment's release, which also say how certain it is."""
     if release.oldest is None:
         return "unknown, because the stack with the rounds is not deployed"
     if release.is_recorded:
@@ -49,7 +60,7 @@ def describe_release(release: DeployedRelease) -> str:
 
 
 def describe_steps(release: DeployedRelease) -> str:
-    """Return the advice that names the sections of the manual with a deployment's steps."""
+    """Return the advice that names the first and the last section of `PAGE` with steps for this upgrade."""
     if not release.steps:
         return f"only the general steps of {PAGE} apply"
     sections = f'"From {release.steps[0].release}"'

@@ -2,6 +2,16 @@
 
 A result has the final weights in memory. What is slow to get, such as the Keras model, the report and the clients'
 personal models, is passed in as a function, and is fetched when it is first needed.
+
+`sdk/runs/public.py` creates the result of a deployed run, and `sdk/simulation/outcome.py` that of a simulation. The
+docstrings of `Result` are published in docs/reference/python.md. Terms:
+
+- The *shared* model is the one that the run has trained. In a *personalised* run, each client also has a *personal*
+  model of its own.
+- A task's model is a Keras model, or trees (`spec.is_standalone`), or is defined by a *trainer*, the user's own
+  training code. Only a trainer's result has an `Exporter`, which runs that code's `export`.
+- A `ModelSource` describes a model to `save_model`, which writes any kind of model into a folder.
+- `frozen` is the content of `model.tflite`, in which the weights are constants.
 """
 
 import csv
@@ -50,10 +60,12 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.personal_models import PersonalModels
 
 
+#: Sentences for the verdict after `for_client`: if the client's model is not the shared one, and if it is.
 NOT_OF_CLIENT: Final = "It has no verdict of its own: the run's verdict, history and report describe the shared model."
 OF_ALL_CLIENTS: Final = "The figures are those of all clients together."
 
 
+# The decorator rewrites commands in the messages of public methods as Python calls.
 @word_for_python()
 class Result:
     """A finished run. `simulate` and `Run.wait` return it.
@@ -112,12 +124,14 @@ class Result:
     def __repr__(self) -> str:
         if self._client is not None:
             return f"<Result of {self.run.run_id}: {self._own_models().describe(self._client).description}>"
+        # The published model may be that of an earlier round than the last, and its metrics are shown.
         kept = last = self.run.rounds[-1]
         if self.run.model is not None:
             kept = next((one for one in self.run.rounds if one.round == self.run.model.round), last)
         metrics = ", ".join(f"{name} {value:.4g}" for name, value in kept.metrics.items())
         metrics += means_words(kept.metrics, self.client_means)
         verdict = None if self.run.model is None else self.run.model.verdict
+        # If the run has also measured clients on which the model was not trained, that score comes first.
         if verdict is not None and (new := verdict.new_clients) is not None:
             name = name_main_score(new)
             metrics = f"{name} {new.scores[name]:.4g} for new clients; for known ones {metrics}"
@@ -152,6 +166,7 @@ class Result:
         # The last round comes first, so that the metrics have its order. A round may lack some.
         names = dict.fromkeys(name for round_ in reversed(rounds) for name in round_.metrics)
         metrics = {name: np.array([round_.metrics.get(name, np.nan) for round_ in rounds]) for name in names}
+        # A *spread* summarises one metric over the clients' own test sets. Only its mean is used here.
         for name in rounds[-1].personal_metrics:
             for prefix, spreads in (
                 ("personal", [one.personal_metrics for one in rounds]),
@@ -184,8 +199,8 @@ class Result:
             return shared
         personal_models = self._own_models()
         about = personal_models.describe(self._client)
-        # If the strategy personalises, the choice `shared` means the strategy's model for this client, and not the
-        # run's.
+        # The run's figures apply only if the client has chosen the run's model. With a strategy that personalises, the
+        # choice `shared` means the strategy's model for this client, and not the run's.
         if shared is None or about.choice != "shared" or personal_models.settings.is_personal:
             return Verdict(is_poor=False, summary=f"{about.description} {NOT_OF_CLIENT}")
         return shared.model_copy(update={"summary": f"{about.description} {OF_ALL_CLIENTS} {shared.summary}"})
@@ -230,6 +245,7 @@ class Result:
         personal._client = client_id(str(client))
         vars(personal).pop("weights", None)  # the copy may have the shared model's cached `weights`
         personal._trained = self._own_models().weights(personal._client, self._spec, self._shared)
+        # `model.tflite` contains the weights, so the client needs its own.
         personal._frozen = (
             None if self._frozen is None else remake_model_file(self._frozen, self._spec, personal._trained)
         )
@@ -242,6 +258,7 @@ class Result:
     @property
     def personal_choice(self) -> Choice | None:
         """After `for_client` in a run with `personal=True`: whether the model is `shared`, `continued` or `alone`."""
+        # `step` is the record of which model each client has chosen.
         if self._client is None or (step := self._own_models().step) is None:
             return None
         return step.chosen[self._client].choice
@@ -264,6 +281,7 @@ class Result:
         if self._spec.is_standalone:
             raise UsageError(describe_missing_network(self._spec.task))
         task = self._task() if model is None else task_named(model, self._spec)
+        # These imports load TensorFlow. `quiet` hides its messages, and the caller's random generators are restored.
         with quiet(), random_state_kept():
             from edgetrain.tasks.export.heads import separate_outputs
             from edgetrain.tasks.export.inlining import inline_our_layers
@@ -313,6 +331,8 @@ class Result:
         wanted = Format(format or "files", columns, None if images is None else from_home(images))
         source = open_result(self)
         save_model(source, from_home(folder), wanted)
+        # The run has personal models if it has measured them, or if imported clients (`functions`) trained in a run
+        # with `personal`. `source.clients` has those that were saved.
         has_own_models = self.run.rounds[-1].personal_metrics or (self.run.input.personal and self.run.input.functions)
         if self._client is None and not source.clients and has_own_models:
             source.note("The folder has only the shared model: `for_client(NAME).save(FOLDER)` saves a client's own.")
@@ -335,9 +355,11 @@ class Result:
 
         # This only refuses a task without a trainer.
         self._require_exporter()
+        # `clients={}` leaves out the personal models.
         save_model(replace(self._open_source(), clients={}), from_home(folder), Format())
 
     def _require_exporter(self) -> "Exporter":
+        """Return the object that runs the trainer's `export`, or raise `UsageError` if the task has no trainer."""
         if self._spec.is_standalone:
             raise UsageError(f"task {self._spec.task} has trees, and no trainer: use `save(FOLDER)` or `weights`")
         if self._exporter is None:
@@ -348,7 +370,7 @@ class Result:
         return self._exporter
 
     def _open_source(self) -> "ModelSource":
-        """Return the model for the exporter: the shared one, or that of the client."""
+        """Return the model as `save_model` takes it: the shared one, or after `for_client` that of the client."""
         from edgetrain.sdk.models.sources import personalize
 
         assert self._open_files is not None, "a finished run has a version"  # noqa: S101
@@ -373,13 +395,14 @@ class Result:
 
         rows = attach_options(rows, options)
         if thresholds is not None:
-            # A single number belongs to the rare class. The files below have no manifest that names it, so it is named
-            # here.
+            # A single number is the threshold of the rare class. The files below include no manifest that would name
+            # that class, so it is looked up in the verdict.
             verdict = self.run.model.verdict
             assessment = None if verdict is None else verdict.assessment
             thresholds = name_chosen_thresholds(
                 self._spec, thresholds, None if assessment is None else assessment.rare_class
             )
+        # The prediction gets the files of a version in memory, by their names. A trainer's are exported once.
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
             return predict_from_files(self._runnable | self._reference, rows, thresholds)
@@ -390,7 +413,7 @@ class Result:
             keys.SPEC_FILE: self._spec.model_dump_json().encode(),
             **self._reference,
         }
-        if self._spec.is_standalone:
+        if self._spec.is_standalone:  # a forest's tensors are passed in the file of weights
             files[keys.WEIGHTS_FILE] = encode(self._trained)
         return predict_from_files(
             files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows, thresholds
@@ -428,12 +451,16 @@ class Result:
 
 
 def open_result(result: Result) -> "ModelSource":
-    """Return a result for the exporter, with its history and its report."""
+    """Return a result's model as `save_model` takes it, with the run's history and report among its files.
+
+    A source's `stage` writes its files into a folder.
+    """
     source = result._open_source()
 
     def stage(folder: Path) -> None:
         source.stage(folder)
-        # Not `report`, which would keep a simulation's page from before its baselines.
+        # A report that is cached already is used. Reading the property `report` would cache it now, and so keep a
+        # simulation's page from before its baselines were measured.
         page = vars(result).get("report") or result._report()
         write_files(folder, {REPORT_FILE: page.encode(), HISTORY_FILE: format_history(result)})
 
@@ -452,6 +479,7 @@ def format_history(result: Result) -> bytes:
 
 def _save_figure(figure: "Figure", path: Path) -> None:
     """Write a figure in the format of the file's extension. A file without one gets `.png`, as from Matplotlib."""
+    # A stream, such as /dev/stdout, or a folder keeps its name.
     file = path if path.suffix or is_stream(path) or path.is_dir() else path.with_suffix(".png")
     try:
         figure.savefig(body := io.BytesIO(), format=file.suffix.removeprefix(".") or "png", dpi=150)

@@ -1,4 +1,12 @@
-"""Store what a run's input refers to, before the run starts."""
+"""Store what a run's input refers to, before the run starts.
+
+A run's *input* is the JSON document with its settings, with which the state machine is started. It can only point to
+files, so a user's own strategy and seeded first weights have to be in ModelsBucket by then. `complete_input` is called
+for a deployed run and its plan (`federating.py`), for a schedule, and for a simulation.
+
+`wanted.input` has only the fields that the user has set, and `wanted.parsed` the same input with all defaults. A
+*learner*, such as boosted trees or `Linear`, learns from sums over the examples, and takes no training steps.
+"""
 
 from collections.abc import Callable
 from copy import deepcopy
@@ -24,8 +32,8 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
         federation: The deployment.
         wanted: The run. The file of its own strategy is uploaded, and its default number of imported clients is
             adjusted to the data.
-        task: Returns the task, to draw and store the weights for an `initial_seed`. None leaves that out, as for a
-            plan.
+        task: Returns the task, whose model's first weights are generated from an `initial_seed`, and stored. None
+            leaves that out, as for a plan.
 
     Raises:
         InvalidRunInput: an option does not apply to the task's learner.
@@ -43,15 +51,17 @@ def complete_input(federation: Federation, wanted: WantedRun, task: Callable[[],
         learner = record.learner
     elif spec is not None:
         learner = spec.learner
-    # A private run trains the layer of `Linear` as a network's,
-    # and only `check_run` knows whether sites make a run private.
+    # Options that do not apply to a learner are refused here, before anything is stored. That check waits if the task
+    # has `Linear` (`is_solved`) and the run may be private: a private run trains that layer by gradient steps, with a
+    # network's options, and only the later `check_run` knows whether the sites' budgets make the run private.
     may_be_private = wanted.parsed.example_privacy is not None or bool(wanted.parsed.sites)
     if learner and record is None and not (may_be_private and spec and spec.is_solved):
         check_combinations(Draft(wanted.parsed, spec=spec))
     if wanted.strategy_file is not None:
         upload_strategy(federation.models, wanted.strategy_file, run_input)
-    # The user has named only devices, and the number of imported clients (`lambda`) is chosen here: none for a trainer,
-    # all that fit into a round for a learner, and otherwise up to `CLIENTS`.
+    # With `fits_clients`, the user has given a number of devices, but none of imported clients (`lambda`). That is
+    # chosen here: none for a task with its own trainer, all that fit into a round for a learner, and otherwise up to
+    # `CLIENTS`.
     if wanted.fits_clients and spec is not None and spec.trainer is not None:
         run_input["cohort"]["lambda"] = 0
     elif wanted.fits_clients:

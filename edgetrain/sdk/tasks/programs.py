@@ -1,7 +1,11 @@
 """Upload a task's training program to ModelsBucket.
 
-A *program* is the set of files that clients train with, built from a task. Its files are stored once under its id. A
-*pointer* names the task's current program, and is written last, so that runs never see half a program.
+A *program*, or *build*, is the set of files that clients train with, built from a task. Its files are stored once under
+its id. A *pointer* names the task's current program, and is written last, so that runs never see half a program.
+
+An import of data (`sdk/data/importing.py`) and the build of a task (`changes.py`) call `with_names`, `store_build` and
+`use_program`, in this order. `upload_program` stores bare files without a task, for the doctor's trial round and the
+benchmarks. `models` is always ModelsBucket, and an `index` describes the task's imported data.
 """
 
 import hashlib
@@ -42,9 +46,12 @@ def upload_program(models: ObjectStore, task: str, program_id: str, files: Mappi
 def store_program(
     models: ObjectStore, task: str, program_id: str, files: Mapping[str, bytes], task_sha256: str | None = None
 ) -> tuple[ProgramPointer, bool]:
-    """Store a build's files.
+    """Store a build's files, which are given by their names. Runs use them only after `use_program`.
 
-    Runs use them only after `use_program`. Returns their pointer, and False if all files existed.
+    `task_sha256` is the checksum of the task's sources, which the pointer records.
+
+    Returns:
+        A pointer to the files, which is not stored yet, and whether any file was new.
 
     Raises:
         DataInvalid: a stored file of this build has other content.
@@ -55,10 +62,11 @@ def store_program(
 
 
 def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: DataIndex | None) -> BuiltProgram:
-    """Return a build with the names by which its clients read tables: those of the data, or else of the task.
+    """Return a build whose `task.json` has the names of the columns, which clients need to read tables.
 
-    A current program that an earlier version built without the task's names is kept until the task changes:
-    sites have approved its hash.
+    The names are those of the imported data, or else those that the task gives for its inputs and its label. Adding
+    them changes the program's hash, which sites have approved. So if an earlier release has built the current program
+    without the task's names, they are left out until the task's sources change.
     """
     built = built.for_data(index)
     current = current_program(models, task.name)
@@ -74,11 +82,12 @@ def store_build(
 ) -> tuple[ProgramPointer, bool]:
     """Store a task's build as `store_program` does, with everything that belongs to it.
 
-    That is the files that its trainer names, the model's architecture, and the archive of its sources for central
-    training. `note` gets a line with the user's files in a new archive. A trainer has no archive: its build lists its
-    files.
+    That is the files that its trainer (a user's own training code) names, the model's architecture, and the archive of
+    its sources for central training. `note` is called with a line that lists the user's files in a new archive. A task
+    with a trainer has no archive, because its build lists its files.
 
-    Clients can read a program, so what it has from their data is first recorded in the privacy budget.
+    A program may contain values that were computed from clients' data, such as classes or the means of columns. All
+    clients can read it, so that use of the data is first recorded in the task's privacy budget.
 
     Raises:
         InvalidRunInput, PrivacyBudgetSpent: the budget does not allow that.
@@ -90,6 +99,7 @@ def store_build(
     origin = task.task_origin or TaskOrigin(kind="public")
 
     def charge(budget: PrivacyBudget) -> PrivacyBudget:
+        """Return the budget with this program charged. Room that runs in progress have reserved stays reserved."""
         running = running_runs(federation.state_table, budget, federation.executions.describe)
         return charge_program(budget, built.program_id, origin, charged_devices(federation.tickets, budget), running)
 
@@ -105,14 +115,15 @@ def store_build(
         if paths := select_sources(read_members(archive)):
             note(f"Uploading the task's files: {', '.join(paths)}.")
         models.put_once(key, archive)
+    # `frozen_cost` is the computation and memory that the model's frozen layers take, if they are heavy.
     return program.model_copy(update={"origin": origin, "frozen_cost": find_frozen_cost(built)}), created
 
 
 def use_program(models: ObjectStore, program: ProgramPointer, in_use: ProgramPointer | None = None) -> None:
-    """Make a stored build the task's current program.
+    """Make a stored build the task's current program, by writing the pointer.
 
-    `in_use` is the program that the imported data fit now. It is recorded as `previous`, so that data which do not
-    belong to the new build keep it.
+    `in_use` is the program that the imported data fit now. It is recorded as `previous`, so that runs keep using it as
+    long as the current data do not fit the new build.
     """
     current = current_program(models, program.task)
     # The build is current already. Writing the pointer again could lose its `previous`.
@@ -132,6 +143,7 @@ def current_program(models: ObjectStore, task: str) -> ProgramPointer | None:
 
 
 def _entry(task: str, program_id: str, name: str, body: bytes) -> FileEntry:
+    """Return the pointer's entry for one file: its name, key, checksum and size."""
     key = keys.program_file(task, program_id, name)
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 

@@ -1,6 +1,10 @@
-"""The query parameters of the routes, one model for each.
+"""The query parameters of the API's routes, as one pydantic model for each route or group of similar routes.
 
-`http.read_query` checks a request against its model, and the OpenAPI document shows the fields' descriptions.
+A route's declaration names its model as `query`. `http.read_query` checks a request against that model, and refuses
+unknown parameters. The OpenAPI document shows the fields' descriptions, so they are written for the API's users.
+
+Long lists come in pages. A response has `next` if there may be more, and the caller passes that value on to get the
+following page. A filter may leave a page empty although more follow. A *fleet* is a named group of devices.
 """
 
 from typing import Annotated, Any, Final, Literal
@@ -12,12 +16,15 @@ from edgetrain.contracts import Availability, Contract, Identifier, Sha256
 from edgetrain.contracts.changes import POSITION
 from edgetrain.ids import ID_PATTERN
 
+#: The JSON schemas of a task's name and of a version's number, for the OpenAPI document.
 TASK: Final[dict[str, Any]] = {"type": "string", "pattern": ID_PATTERN}
 VERSION: Final[dict[str, Any]] = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
 NEXT: Final = "Value of `next` from the previous page"
+#: The pattern of a name or an id, or of a part of one. `PART_OF_NAME` is the same for a whole parameter.
 NAME: Final = "[A-Za-z0-9_-]{1,64}"
 PART_OF_NAME: Final = f"^{NAME}$"
-#: The route checks these two itself, because they have error codes of their own.
+#: These two types show a schema in the OpenAPI document, but accept any string. The route's handler checks the value,
+#: because a wrong task or version has an error code of its own.
 TaskName = Annotated[str, WithJsonSchema(TASK)]
 VersionText = Annotated[str, WithJsonSchema(VERSION)]
 
@@ -84,6 +91,7 @@ class RunsQuery(Contract):
     )
     ids: str | None = Field(
         default=None,
+        # From one id up to `RUNS_PAGE` ids. The doubled braces are those of the pattern's `{0,n}`.
         pattern=f"^{NAME}(,{NAME}){{0,{limits.RUNS_PAGE - 1}}}$",
         description="Only these runs, separated by commas. The response has the settings in which they differ",
     )
@@ -137,6 +145,7 @@ class RunQuery(Contract):
     )
 
 
+# Also the base of `DevicesQuery`, because sites and devices are listed alike.
 class FleetQuery(Contract):
     """`GET /sites`."""
 
@@ -181,6 +190,7 @@ class ChangesQuery(Contract):
     limit: int = Field(
         default=limits.DEFAULT_CHANGES_PAGE, ge=1, le=limits.CHANGES_PAGE, description="Maximum number on a page"
     )
+    # `POSITION` is the pattern of a change's position in the log of changes.
     next: str | None = Field(default=None, pattern=POSITION, description=NEXT)
     device: str | None = Field(
         default=None,
@@ -194,6 +204,8 @@ class ChangesQuery(Contract):
     )
 
 
+# A device asks for a ticket. It also sends the fields of `Availability`, such as its number of examples and its
+# battery.
 class WorkQuery(Availability):
     """`GET /device/tasks/next`."""
 

@@ -1,7 +1,11 @@
 """PromoteModel: test a central training's version at its endpoint, and make it the live one.
 
-A task's *pointer* names its live version, and endpoints follow it. The pointer is moved only after the version has
-passed a self-test at the endpoint. A rejection is returned, not raised, and the state machine passes it to RejectModel.
+This is a step of the central training's state machine, and `lambdas/central/promote_model/` calls it. An *endpoint* is
+the SageMaker endpoint that answers predictions for a task. A task's *pointer* names its live version, and endpoints
+follow it. The pointer is moved only after the version has passed its self-test at the endpoint.
+
+A rejection is returned, not raised, and the state machine passes it to RejectModel. A success ends the training here,
+by writing its outcome.
 """
 
 import time
@@ -31,11 +35,19 @@ def promote_model(
     The previous pointer is recorded first, so that a retry overwrites no later promotion.
     If the training has ended, the promotion is not started again: another version may be live by now.
 
+    Args:
+        stores: The deployment's buckets and metrics.
+        promotions: Reads and moves the pointers.
+        endpoints: Finds and calls a task's endpoint.
+        request: The training, with its task and the version that it has published.
+        clock: Returns the time, in seconds since 1970.
+
     Raises:
         PromotionFailed: another promotion is in progress.
     """
     manifest = read_record(stores.models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
-    # A retry gets the record of the first attempt back, and with it the pointer's content at that time.
+    # The record is written only once. A retry gets that of the first attempt back, and with it `before`, the pointer's
+    # content at that time (`standing`).
     began = write_record(
         stores.runs,
         keys.training_file(request.training_id, keys.PROMOTION_FILE),
@@ -55,7 +67,7 @@ def promote_model(
         promotions.test(endpoints, manifest)
     except PromotionFailed as error:
         return began.model_copy(update={"state": "REJECTED", "why": str(error)})
-    # The pointer is moved only if its content is still `before`.
+    # The pointer is moved only if its content is still `before`. A retry that finds this version live succeeds.
     promotions.point(manifest, stores.models, began.before)
     return _promoted(stores, began, clock, verdict_on(manifest))
 
@@ -72,8 +84,10 @@ def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
 
 
 def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock, verdict: Verdict | None) -> Promotion:
+    """End the training as promoted, count that in a CloudWatch metric, and return the promotion's final state."""
     what = f"endpoint {promotion.endpoint} serves it"
     if verdict is not None and verdict.is_poor:
+        # A verdict without an `assessment` is taken for a detector's.
         what += f", although it is a poor {'detector' if verdict.assessment is None else 'model'}"
     end_training(stores, promotion.training_id, "PROMOTED", what, clock, version=promotion.version)
     stores.measures.add("PromoteModelPromoted")

@@ -2,6 +2,14 @@
 
 Users copy the CDK application and then upgrade the package. If the grants were only in the stacks, newer code would
 lack what it needs in such a copy. So they are declared here, and `add_needs` adds them to whatever a stack grants.
+
+WatchFleet judges the *counts* that devices and endpoints (the *sources*) report about their predictions, and advances
+roll-outs. RunSchedules and RunCentralSchedules retrain tasks on a schedule, by federated runs and by central trainings.
+Each such retraining is an *attempt*.
+
+`deployment/constructs/ticks.py` calls `add_needs`, and the result becomes IAM statements. `Rows` allows DynamoDB
+actions on the partitions of the state table that match some patterns, and `Objects` allows access to S3 keys. If a
+tick's code begins to use another partition or key, add it here.
 """
 
 from dataclasses import replace
@@ -12,21 +20,30 @@ from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.shared_grants import READS_TASK_DEVICES
 
-#: Partitions whose rows WatchFleet reads and replaces.
+#: Partitions whose rows WatchFleet reads and replaces: each version's counts and its judgements of drift, each task's
+#: roll-out, and the list of what an operator should look at.
 CHANGED: Final = (patterns.WATCHES, patterns.DRIFT, row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_ATTENTION)
+#: Partitions whose rows WatchFleet deletes after it has worked on them: counts that have arrived, and versions that
+#: wait to be judged.
 QUEUES: Final = (row_keys.DYNAMO_COUNTS, row_keys.DYNAMO_DUE_JUDGEMENTS)
+#: All rows that WatchFleet needs.
 WATCHING: Final = (
     Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
     Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_SOURCES)),
     *READS_TASK_DEVICES,
+    # The devices that report on each task, and how far the reports of earlier releases have been added to these lists.
+    # `DYNAMO_REPORTERS_PROGRESS` is the whole key of a row, so `[0]` is its partition.
     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),
     Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
     Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS)),
     Rows(actions=("DeleteItem",), partitions=(*QUEUES, row_keys.DYNAMO_ATTENTION)),
     Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES, patterns.WATCHES)),
+    # The findings that WatchFleet has announced already, and the progress of its pass over all devices.
     Rows(actions=("Query", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_DEVICE_FINDINGS,)),
     Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_WATCH_FLEET,)),
 )
+#: The rows that both ticks of schedules need: the schedules, their ended attempts and what these have spent, the
+#: periods in which devices should be awake (`APPOINTMENTS`), the operator's list, and the roll-outs.
 SCHEDULING: Final = (
     Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
     Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
@@ -34,7 +51,9 @@ SCHEDULING: Final = (
     Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
 )
+#: A run's first record, and the metrics of its rounds: those measured in the cloud, and those that clients reported.
 RUN_RECORDS: Final = (patterns.RUN, patterns.EVALUATED, patterns.REPORTED)
+#: The name of a tick -> what it needs in any stack.
 NEEDS: Final = {
     "WatchFleet": Access(state_table=WATCHING),
     "RunSchedules": Access(
@@ -47,7 +66,11 @@ NEEDS: Final = {
 
 
 def add_needs(tick: str, access: Access) -> Access:
-    """Return what a stack grants to a tick, with what that tick needs in any stack."""
+    """Return `access`, which a stack grants to a tick, together with that tick's `NEEDS`, without duplicates.
+
+    Only three parts of the needs are merged: rows, reads in RunsBucket, and writes in ModelsBucket. Another kind of
+    need in `NEEDS` has no effect until it is merged here, too.
+    """
     needs = NEEDS.get(tick, Access())
     reads = tuple(dict.fromkeys((*needs.runs.reads, *access.runs.reads)))
     rows = tuple(dict.fromkeys((*needs.state_table, *access.state_table)))

@@ -3,6 +3,13 @@
 Data are encoded when they are imported, and the program is compiled when the task is built. If the task changes in
 between, they disagree about labels, shapes or columns. The messages say how, and give the command that imports the data
 again.
+
+`check_belong` raises the error, for the checks of a new run and for changes of a task. `difference` only compares, for
+code that looks for a program which fits the data.
+
+A `DataIndex` describes an imported data set. Its `encoding` records the labels, shapes and columns for which the
+examples were stored, and its `source` how they were imported. `trained` is a task or a program's description
+(`TaskSpec`). Its `x` has the shape of an example, and its `y` those of the labels.
 """
 
 import hashlib
@@ -27,7 +34,7 @@ IMPORT_OPTIONS: Final = "options"
 def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> None:
     """Check that a data set was stored for the labels and shapes of `trained`.
 
-    Fields that a data set of an earlier version lacks are not compared.
+    Fields that a data set of an earlier release lacks are not compared.
 
     Args:
         index: The data set.
@@ -49,6 +56,7 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
     if differing is not None:
         stored, wanted = differing
         by_file = "" if task.endswith(".py") else " (for a task of your own, give its file)"
+        # A detector's model decides the size of its images. If that differs, the command has to name the model.
         is_resized = index.encoding is not None and index.encoding.x.shape != trained.x.shape
         model = (
             f" --model {trained.model}"
@@ -63,6 +71,7 @@ def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> 
 
 def other_model(version: int, base: str, current: str, index: DataIndex) -> str:
     """Return the message for a detector's base version that has another model (`base`) than the task (`current`)."""
+    # If the data are at sites, there is nothing to import, and building the task changes its model.
     has_data = index.dataset_id != AT_SITES
     command = import_command(index.task, index.source) if has_data else f"edgetrain tasks build {index.task}"
     return (
@@ -82,13 +91,18 @@ def difference(index: DataIndex, trained: TaskLike) -> tuple[str, str] | None:
     for what, stored, wanted in pairs:
         if _shapes(stored) != _shapes(wanted):
             return f"{what} of {_shapes(stored)}", f"{what} of {_shapes(wanted)}"
+    # `columns` is a checksum, or None if the import has recorded none.
     if index.encoding.columns not in (None, columns_sha256(trained)):
         return "one encoding of the columns", "another"
+    # The last comparison is that of the settings of the kind of input, such as the length of a window.
     return compare_encodings(index.encoding.input_settings, describe_encoding(trained))
 
 
 def columns_sha256(trained: TaskLike) -> str | None:
-    """Return the checksum of a task's encoding of table columns, if it has one."""
+    """Return the checksum of a task's encoding of table columns, or None if it has none.
+
+    It leaves out how cells are written and which columns are ignored, so a change of those needs no new import.
+    """
     columns = without_notations(trained.preprocessing.get(TABLE_COLUMNS))
     return None if not columns else hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
 
@@ -96,7 +110,8 @@ def columns_sha256(trained: TaskLike) -> str | None:
 def import_command(task: str, source: Mapping[str, Any]) -> str:
     """Return the command that imports data again in the way that their `source` (`DataIndex.source`) records.
 
-    If the source has no `IMPORT_OPTIONS`, the options are reconstructed from its other entries.
+    If the source has no `IMPORT_OPTIONS`, the options are reconstructed from its other entries. `DIR` and `FILE` stand
+    for the user's paths.
     """
     # A source's `kind` is the name of its file format, unless the format is `stored_as` another.
     by_kind = {data_format.stored_as or name: f"--{name} DIR" for name, data_format in list_formats().items()}
@@ -104,6 +119,7 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
     if IMPORT_OPTIONS in source:
         options = shlex.join(source[IMPORT_OPTIONS])
     elif "split" in source or source.get("kind") == "public":
+        # These are a task's built-in data or a public data set, which the import has divided among clients.
         names = ("dataset", "clients", "alpha", "seed")
         options = " ".join(f"--{name} {source[name]}" for name in names if name in source)
     elif "client_column" in source or (source.get("kind") == "csv" and "clients" in source):
@@ -130,4 +146,5 @@ def _labels(stored: Sequence[str], wanted: Sequence[str]) -> tuple[str, str]:
 
 
 def _shapes(tensors: Sequence[TensorSpec]) -> str:
+    """Return the shapes in words: `28 x 28 x 1`, or `one number` for a scalar. `difference` compares these texts."""
     return ", ".join(" x ".join(map(str, tensor.shape)) or "one number" for tensor in tensors)

@@ -1,4 +1,12 @@
-"""Check a run without starting it, for `plan` and the console, and compute what it would take of a privacy budget."""
+"""Check a run without starting it, and compute how much of a privacy budget it would take.
+
+A *plan* says in advance whether a run would be accepted. `sdk/runs/planning.py` and the API's route for the console
+(`plan_run.py`) call `check_plan`, and add the estimates of time and cost. ReservePrivacy also uses `share_of_run`.
+
+A run's input has two kinds of differential privacy: `privacy` protects whole clients, and `example_privacy` single
+examples, by DP-SGD. A run's *share* is its use of the clients' data: its rounds, noise and sampling. Its *origins* say
+whether its task and its metrics come from public values or have noise, and which earlier uses its model depends on.
+"""
 
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -26,7 +34,7 @@ PLANNED: Final = "planned"
 
 @dataclass(frozen=True)
 class PlannedRun:
-    """A run that may start, and its privacy loss."""
+    """A run that may start, and its privacy loss for clients and for examples. A kind that it lacks is None."""
 
     run: CheckedRun
     privacy: PrivacyPlan | None
@@ -38,14 +46,18 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
 
     A real run meets these checks in two states: StartRun, and ReservePrivacy, which has the privacy accounting.
 
+    `context` supplies all facts about the deployment, and `given` is the run's input as JSON.
+
     Raises:
         PermanentError: see `check_run`, `check_resumable` and `share_of_run`.
         PrivacyBudgetSpent: the data's budget has no room for the run.
     """
     run_id = parse_input(given).run_id
+    # An id that exists already means that the run is resumed, possibly with more rounds than it began with.
     if run_id is not None and (stored := context.stored_run(run_id)) is not None:
         check_example_epsilon(stored, check_resumable(stored, given).rounds)
     run = check_run(context, given)
+    # This adds a note if the run would have to wait for sleeping devices.
     run = replace(run, notes=(*run.notes, *context.describe_sleep(run.input)))
     wanted = run.input
     privacy = None
@@ -57,7 +69,10 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
         if (budget := context.budget(wanted.task)).epsilon is not None:
             # The result is dropped: the call only raises if the budget has no room.
             charge_run(budget, share, *context.charges(budget))
+        # `measured` is the number of clients that measure a metric with noise, which also takes from the budget.
         measured = count_measured_clients(run.origins, imported)
+        # The third argument is the number of clients: the sites, or else the imported clients, or else a round's
+        # devices.
         privacy = make_privacy_plan(
             wanted, share, len(wanted.sites) or imported or wanted.devices, run.origins.earlier, measured
         )
@@ -67,7 +82,7 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
 
 
 def share_of_run(run_id: str, run_input: RunInput, clients: int, origins: RunOrigins | None) -> RunShare:
-    """Return what all rounds of a private run use of the data of this many imported clients.
+    """Return the share of a private run: what all its rounds use of the data. `clients` counts the imported clients.
 
     Raises:
         InvalidRunInput: no amount of noise gives the run its epsilon.
@@ -75,4 +90,5 @@ def share_of_run(run_id: str, run_input: RunInput, clients: int, origins: RunOri
     try:
         return plan_share(run_id, run_input, clients, count_measured_clients(origins, clients))
     except ValueError as error:
+        # The error's text begins with the name of a field of `privacy`.
         raise InvalidRunInput(f"privacy.{error}; expected a larger one, or fewer rounds") from error

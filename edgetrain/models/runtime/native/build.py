@@ -1,8 +1,15 @@
-"""Build the engine in C: `python -m edgetrain.models.runtime.native.build` for this machine,
-with `--all` for all other systems too.
+"""Compile the engine in C, the shared library that runs training steps (ADR 23).
 
-The compiler is the PyPI package `ziglang`, which includes the headers and libraries of all these systems.
-For Linux the build is reproducible: equal sources give equal bytes.
+`python -m edgetrain.models.runtime.native.build` builds it for this machine, and with `--all` for all other systems
+too. The Makefile runs that. `hatch_build.py` calls `built_for_all` for the wheel, and `deployment/packaging/engine.py`
+calls `built` for the functions. `library.py` loads the result.
+
+A *system* is an operating system, and a *machine* an architecture. A *level* is a set of x86 instructions: `v3` has
+AVX2, and `v4` AVX-512. The library for x86 has all functions once for each level, with the level at the end of their
+names.
+
+The compiler is the PyPI package `ziglang`, which includes the headers and libraries of all these systems. For Linux the
+build is reproducible: equal sources give equal bytes.
 """
 
 import argparse
@@ -33,8 +40,8 @@ FLAGS: Final = (
     *("-mprefer-vector-width=512", "-fno-stack-protector", "-fvisibility=hidden"),
     "-g0",  # zig writes debug information unless it is asked not to, and the linker would strip it
 )
-#: System and machine -> the compiler's name for them, and each processor level with its own build and the suffix of
-#: its functions.
+#: (system, machine) -> (the compiler's name for the target, {level: the processor that it is compiled for}). A target's
+#: name ends in the oldest glibc or macOS that it supports. ARM has only one build, whose level is empty.
 TARGETS: Final = {
     ("linux", "x86_64"): ("x86_64-linux-gnu.2.17", {"v3": "haswell", "v4": "skylake_avx512"}),
     ("linux", "arm64"): ("aarch64-linux-gnu.2.17", {"": "cortex_a72"}),
@@ -52,7 +59,7 @@ def sources() -> list[Path]:
 
 
 def find_own_level() -> str | None:
-    """Return the suffix of the only build that this processor runs, on Linux with x86; otherwise None."""
+    """Return the highest level that this processor supports; None unless it is an x86 with AVX2 under Linux."""
     flags = {*CPU_INFO.read_text().split()} if CPU_INFO.is_file() else set()
     if "avx2" not in flags:
         return None
@@ -60,13 +67,18 @@ def find_own_level() -> str | None:
 
 
 def has_all_levels(library: Path, system: str, machine: str) -> bool:
-    """Return whether a library runs on every processor of its machine, and was not built for only one."""
+    """Return whether a library has all levels of its machine, and was not built with `--this-processor`.
+
+    It searches the file for each level's name of one exported function.
+    """
     body = library.read_bytes()
     return all(f"network_format_{level}".encode() in body for level in TARGETS[system, machine][1] if level)
 
 
 def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = None) -> Path:
-    """Build the library of a system and a machine into `folder`, for all its processor levels or for one.
+    """Build the library of a system and a machine into `folder`, and return its path.
+
+    With a `level` that this target has, the library gets only that one. Otherwise it gets all.
 
     Raises:
         BuildFailed: `ziglang` is not installed, or it could not compile.
@@ -77,9 +89,12 @@ def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = 
     if level in processors:
         processors = {level: processors[level]}
     folder.mkdir(parents=True, exist_ok=True)
+    # The scratch folder is inside `folder`, so that the finished library can be moved into place atomically.
     with tempfile.TemporaryDirectory(dir=folder, prefix=".build-") as scratch:
         there = Path(scratch)
+        # This header is generated. It has the constants of Winograd's method for convolutions.
         (there / "matrices.h").write_text(matrices.header())
+        # The path of each object file -> the command that compiles it. There is one for each level and source.
         commands = dict[str, list[str]]()
         for (suffix, processor), source in product(processors.items(), sources()):
             made = str(there / f"{source.stem}{suffix}.o")
@@ -88,6 +103,7 @@ def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = 
             commands[made] = _compiler(target, *FLAGS, f"-mcpu={processor}", *named, *files)
         with ThreadPoolExecutor(os.cpu_count()) as pool:
             list(pool.map(_run, commands.values()))
+        # The last command links the object files, and on x86 also compiles `PROCESSOR`.
         parts = [str(PROCESSOR), *commands] if machine == "x86_64" else list(commands)
         library = there / file_name(system, machine)
         _run(_compiler(target, "-O2", "-fPIC", "-shared", "-s", *parts, "-lm", "-lpthread", "-o", str(library)))
@@ -96,7 +112,9 @@ def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = 
 
 
 def built(system: str, machine: str, cache: Path) -> Path:
-    """Return a library built from these sources; it is taken from `cache` if it exists there.
+    """Return a library with all levels, built from the current sources. It is compiled only if `cache` lacks it.
+
+    Each library is in a subfolder of `cache` that is named by a hash of the C files, this file and `matrices.py`.
 
     Raises:
         BuildFailed: see `build`.
@@ -142,10 +160,13 @@ def install(system: str, machine: str, cache: Path | None, folder: Path = FOLDER
 
 
 def _compiler(target: str, *arguments: str) -> list[str]:
+    """Return the command that runs zig's C compiler for a target."""
     return [sys.executable, "-m", "ziglang", "cc", "-target", target, *arguments]
 
 
 def _run(command: Sequence[str]) -> None:
+    """Run a compiler's command, and raise `BuildFailed` with the end of its messages if it fails."""
+    # zig's cache is moved if the home folder is not writable, unless the user has set its variable.
     environment = {**caches_elsewhere({"zig": "ZIG_GLOBAL_CACHE_DIR"}), **os.environ}
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
@@ -153,7 +174,7 @@ def _run(command: Sequence[str]) -> None:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Build, and print the written files."""
+    """Build the libraries that the command line asks for, print their paths, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m edgetrain.models.runtime.native.build", description="Build the engine in C."
     )
@@ -161,6 +182,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--cache", type=Path, metavar="DIR", help="keep libraries here, and reuse them")
     parser.add_argument("--this-processor", action="store_true", help="leave out the builds for other processors")
     options = parser.parse_args(arguments)
+    # `own` is the path that this machine's library would have, or None if the machine is not supported.
     own = library_file()
     targets = list(TARGETS) if options.all else [t for t in TARGETS if own and file_name(*t) == own.name]
     if not targets:

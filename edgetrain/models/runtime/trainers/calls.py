@@ -1,4 +1,8 @@
-"""Call a user's function: with seeded generators, without its output among ours, and with file and line if it fails."""
+"""Call a user's function with seeded generators, and name the file and the line if it fails.
+
+A *trainer* is a task's own training code, with functions such as `train` and `evaluate`. The code that calls one of
+them does so within `with blamed(...), seeded(...)`, and raises `Misused` if it finds fault with the result.
+"""
 
 import inspect
 import random
@@ -18,6 +22,7 @@ from edgetrain.errors import EdgetrainError
 from edgetrain.models.runtime.trainers.own_folder import IN_TEXT
 
 TORCH: Final = "torch"
+#: The hint for an error that names a path in the trainer's folder.
 ONLY_NAMED: Final = "clients get only those files beside the code that the trainer lists in `files = [...]`"
 
 
@@ -38,7 +43,7 @@ def blamed(
 ) -> Iterator[None]:
     """Convert whatever the block raises into an error that names the place in the user's code.
 
-    The block's standard output goes to standard error, because commands print their results there.
+    The block's standard output goes to standard error, because commands need standard output for their results.
 
     Args:
         what: names the call in the message, such as "train".
@@ -51,7 +56,8 @@ def blamed(
             yield
     except Misused as error:
         raise kind(f"{_place(error, error.function or function, files)}: {error}") from error
-    except (Exception, SystemExit) as error:
+    except (Exception, SystemExit) as error:  # a user's `sys.exit` must not end this process
+        # The reason becomes one line, with the error's type, its text and the notes from `add_note`.
         text = " ".join((error.msg if isinstance(error, SyntaxError) else str(error)).split())
         reason = f"{type(error).__name__}: {text}" if text else type(error).__name__
         reason += "".join(f" ({' '.join(note.split())})" for note in getattr(error, "__notes__", ()))
@@ -65,8 +71,13 @@ def blamed(
 
 
 def _place(error: BaseException, function: Callable[..., Any] | None, files: Collection[str]) -> str:
-    """Return `trainer.py, line 7`: where the error has left the user's code, or else where the function is defined."""
+    """Return a place such as `trainer.py, line 7` for an error.
+
+    It is the innermost line of the traceback that is in one of the user's `files`. Without one, it is the line at which
+    `function` is defined, or else only the name of the main file.
+    """
     places = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+    # A file with a syntax error never ran, so it is not in the traceback.
     if isinstance(error, SyntaxError):
         places.append((error.filename or "", error.lineno or 0))
     code = None if function is None else getattr(inspect.unwrap(function), "__code__", None)
@@ -78,7 +89,11 @@ def _place(error: BaseException, function: Callable[..., Any] | None, files: Col
 
 @contextmanager
 def seeded(seed: int) -> Iterator[None]:
-    """Seed the global generators of Python, NumPy and PyTorch for the block. PyTorch may be imported only within it."""
+    """Seed the global generators of Python, NumPy and PyTorch for the block, and restore their states afterwards.
+
+    PyTorch is not imported here. If the block is the first to import it, it is seeded then, and has no state to
+    restore.
+    """
     with ExitStack() as stack:
         stack.enter_context(random_state_kept())
         random.seed(seed)
@@ -104,6 +119,7 @@ class _SeedingFinder(MetaPathFinder):
     def find_spec(
         self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
+        """Return PyTorch's usual spec with a loader that also seeds it; None leaves other modules to other finders."""
         spec = PathFinder.find_spec(name, path) if name == TORCH else None
         if spec is None or spec.loader is None:
             return None
@@ -113,5 +129,6 @@ class _SeedingFinder(MetaPathFinder):
             execute(module)
             module.manual_seed(self._seed)
 
+        # Only this one loader object is changed, and not its class.
         vars(spec.loader)["exec_module"] = execute_and_seed
         return spec

@@ -1,8 +1,13 @@
 """Compare and search a trainer's sources without executing them.
 
-A trained version is exported to ONNX from the user's local file, which may have been edited since the run.
-`model_change` compares the syntax trees of both, to notice edits after which the trained weights might mean something
-else.
+A *trainer* is a task's own training code. Its function `export` writes the trained model, for example as ONNX.
+`sdk/models/exports.py` takes that function from the user's local file, which may have been edited since the run.
+`model_change` compares the syntax trees of the trained and the local sources, to notice edits after which the trained
+weights might mean something else.
+
+A device calls `may_read` on the code that its owner allows, to learn whether its data may have any format.
+
+Sources are passed as mappings from a file's path to its content. A file with a syntax error counts as empty.
 """
 
 import ast
@@ -22,7 +27,10 @@ def has_export(source: bytes) -> bool:
 
 
 def may_read(main: str, files: Mapping[str, bytes]) -> bool:
-    """Return whether these files may be a trainer that reads its own data: by its `read`, or as a `ClientApp`."""
+    """Return whether these files may be a trainer that reads its own data. `main` is the path of its main file.
+
+    They may if any of them defines a name `read`, or mentions `from_flower`, which wraps a `ClientApp` of Flower.
+    """
     # A file that declares the shape of its examples gets them as arrays.
     if any("example_shape" in _names(statement) for statement in tree_of(files[main]).body):
         return False
@@ -34,15 +42,17 @@ def may_read(main: str, files: Mapping[str, bytes]) -> bool:
 def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str | None:
     """Return where the files `now` may define another model than the `trained` ones, or None if they cannot.
 
-    Comments, the names `BESIDE_THE_MODEL`, and further files, imports and names do not count.
-    A file that only they use may be gone.
+    The result is a path with a line, or with a statement that is gone. Comments, the file's docstring, the names
+    `BESIDE_THE_MODEL`, and added files, imports and names do not count. Nor does a file that is missing `now`, because
+    it may have been used only by those names.
     """
     for path, source in trained.items():
         if path not in now or now[path] == source:
             continue
         expected = [*_of_the_model(source)]
         model_names = {name for statement in expected for name in _names(statement)}
-        # The trained statements must all recur in their order. Between them, only new names may be defined.
+        # The trained statements must all recur in their order, and `expected` has those that are still to come. Any
+        # other statement is a change, unless it only binds names that the trained statements do not bind.
         for statement in _of_the_model(now[path]):
             if expected and ast.dump(statement) == ast.dump(expected[0]):
                 del expected[0]
@@ -54,9 +64,10 @@ def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str 
 
 
 def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
-    """Yield a file's statements without its docstring and the names `BESIDE_THE_MODEL`.
+    """Yield the top-level statements of a file that may affect the model.
 
-    Each imported name is one statement.
+    These are all except bare constants, such as the docstring, and statements that bind only names `BESIDE_THE_MODEL`.
+    An import of several names is split into one statement for each, so that a name can be added to it.
     """
     for statement in tree_of(source).body:
         if isinstance(statement, ast.Import | ast.ImportFrom):

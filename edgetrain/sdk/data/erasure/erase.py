@@ -1,8 +1,16 @@
-"""Erase one client from a task (docs/privacy.md#erase-a-client).
+"""Erase one client from a task (docs/privacy.md#erase-a-client), for `edgetrain data erase` and `Deployment.erase`.
 
 `erase_client` checks that no run or training is in progress. It replaces the data sets that have the client, deletes
 its examples, updates and states, and removes single examples from results and versions. Models keep what they have
-learned, so the result lists the rounds and trainings that the client took part in. Every step can be repeated.
+learned, so the result lists the rounds and trainings that the client took part in. Every step can be repeated. The
+other modules of this package have the steps.
+
+- A `Federation` has a deployment's stores. Its `data`, `runs` and `models` are the three buckets.
+- An *index* is the record that describes one imported data set. Data sets are immutable, so one with the client is
+  *retired*: its index lists the client in `erased`, and a successor without the client replaces it.
+- *Single examples* are test examples that a result quotes, such as the worst images. Results do not record whose they
+  are, so all of them are removed.
+- A *training* is a central training. *Counts* are what devices report to the fleet's monitoring.
 """
 
 import time
@@ -39,12 +47,12 @@ def erase_client(
     """Delete a client's examples, updates, states and counts. A call that was interrupted is completed by the next one.
 
     `confirm` is called before the first change, and may raise.
-    `get_publisher` is called if a signed version has to change.
+    `get_publisher` returns the signer of manifests, and is called only if a signed version has to change.
 
     Raises:
         DataNotFound: the task has never had this client.
         UsageError: a run or a training of the task is in progress.
-        DataInvalid: a version that may have its examples is damaged, or an archive of the task.
+        DataInvalid: a version that may have the client's examples is damaged, or an archive of the task's sources is.
     """
     _check_known(federation, task, client)
     _check_idle(federation, task)
@@ -53,6 +61,7 @@ def erase_client(
     indexes = read_indexes(federation.data, task)
     retired = retire_datasets(federation, indexes, client)
     _check_idle(federation, task)  # one may have started on a data set before that was retired
+    # An import's notes may quote the client's cells and file names.
     delete_notes(federation.data, task, client)
     objects = delete_examples(federation.data, task, client)
     runs = _list_runs(federation, task)
@@ -66,7 +75,9 @@ def erase_client(
     if federation.devices is not None:
         published = (manifest.version for manifest in list_models(federation, task, with_deleted=True))
         federation.devices.monitoring.erase(client, task, published)
-    strays = remove_stray_files(federation.models, task)  # all of them, because nothing records whose cell named one
+    # A stray file is one that an earlier release has put into the archive of a task's sources, although the task does
+    # not need it. All of them are removed, because nothing records which client's data led to one.
+    strays = remove_stray_files(federation.models, task)
     rounds = {row.run_id: list_erased_rounds(federation.runs, row.run_id, client) for row in runs}
     current = find_index(federation.data, task)
     return ErasedDocument(
@@ -85,14 +96,22 @@ def erase_client(
 
 
 def _has_values(runs: ObjectStore, run_id: str) -> bool:
-    """Return whether a run still has models of rounds that can list single examples' values."""
+    """Return whether a run still has models of rounds that can contain the values of single examples.
+
+    That is so for trees that earlier releases have grown without a `min_group`. The erasure only reports such runs.
+    """
     run = find_record(runs, keys.run_record(run_id), RunRecord)
     if run is None or not run.exposes_values:
         return False
+    # `RUN_CONTENT` matches the keys that are removed when a run is deleted, such as those of its weights.
     return any(map(keys.RUN_CONTENT.fullmatch, runs.keys(keys.run_prefix(run_id))))
 
 
 def _check_known(federation: Federation, task: str, client: str) -> None:
+    """Raise `DataNotFound` unless the deployment has a trace of this client in the task.
+
+    A client that was erased before still counts, so that an interrupted erasure can be repeated.
+    """
     data = federation.data
     if not is_id(client) or not (
         own_keys(data, task, client)
@@ -102,7 +121,8 @@ def _check_known(federation: Federation, task: str, client: str) -> None:
         # The row of a device expires if its upload never counted.
         or any(has_updates(federation.runs, row.run_id, client) for row in _list_runs(federation, task))
     ):
-        # The name is not taken for its id: in data of earlier versions that id may be another client's.
+        # An import derives a valid id from a name that is not one. That id is only suggested, and not erased: in data
+        # of earlier releases it may be another client's.
         hint = "" if is_id(client) else f" (an import gives this name the id {client_id(client)})"
         raise DataNotFound(
             f"task {task!r} has no client {client!r}{hint}: expected a name that `edgetrain data import` listed, "
@@ -120,6 +140,8 @@ def _has_counts(federation: Federation, task: str, client: str) -> bool:
 
 
 def _check_idle(federation: Federation, task: str) -> None:
+    """Raise `UsageError` if a run or a central training of the task is in progress."""
+
     def is_running(arn: str) -> bool:
         execution = federation.executions.describe(arn)
         return execution is not None and execution.status == "RUNNING"
@@ -135,6 +157,7 @@ def _check_idle(federation: Federation, task: str) -> None:
         outcome = find_record(
             federation.runs, keys.training_file(training.training_id, keys.OUTCOME_FILE), TrainingOutcome
         )
+        # A training writes its outcome when it ends. One that was stopped may have none, so the execution is asked.
         if outcome is None and is_running(training.execution_arn):
             raise UsageError(
                 f"training {training.training_id!r} of task {task!r} is in progress: wait for its end, and erase then"
@@ -142,10 +165,12 @@ def _check_idle(federation: Federation, task: str) -> None:
 
 
 def _list_runs(federation: Federation, task: str) -> list[RunRow]:
+    """Return the state table's rows of all runs of the task."""
     return [row for row in federation.state_table.runs() if row.task == task]
 
 
 def _list_trainings(federation: Federation, task: str) -> Iterator[TrainingRecord]:
+    """Return the records of all central trainings of the task, which are in RunsBucket."""
     runs = federation.runs
     record_keys = (keys.training_file(training_id, keys.TRAINING_FILE) for training_id in training_ids(runs))
     return (training for key in record_keys if (training := read_record(runs, key, TrainingRecord)).task == task)

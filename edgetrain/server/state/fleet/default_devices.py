@@ -2,6 +2,10 @@
 
 The run then gets a `cohort` of devices without the user asking for one. If no device can train, the error says why, as
 exactly as the record of the task's devices allows.
+
+`check_run` calls `add_task_devices` through its context, and schedules call it for each run that they plan. `given` is
+a run's input as JSON, and `wanted` the same after parsing. The input's `cohort` has the number of each kind of client
+in a round, such as `{"device": 20}`.
 """
 
 from collections.abc import Mapping
@@ -16,7 +20,7 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import ObjectStore
 
-#: The devices of a round by default. As many can compare two versions.
+#: The most devices in a round by default. It is the number of devices on which a schedule can compare two versions.
 USUAL_DEVICES: Final = limits.MAX_COMPARING_DEVICES
 
 
@@ -32,17 +36,23 @@ class TaskStores(Protocol):
 
 
 def falls_to_devices(stores: TaskStores, wanted: RunInput) -> bool:
-    """Return whether only its task's devices could train in a run, although its input does not name them."""
+    """Return whether a run is left to its task's devices: the input names no clients, and no data are imported."""
     return not wanted.names_clients and stores.data.find(keys.dataset_pointer(wanted.task)) is None
 
 
 def choose_round_size(devices: int, spec: TaskSpec | None) -> int:
-    """Return how many of a task's devices train in a round by default. A learner's sums gain from every one."""
+    """Return how many of a task's `devices` train in a round by default.
+
+    A learner, such as boosted trees, learns from sums that get better with every device, so it takes as many as a round
+    can have. Without a `spec`, the usual number applies.
+    """
     return min(devices, USUAL_DEVICES if spec is None or spec.learner is None else limits.MAX_COHORT)
 
 
 def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -> dict[str, Any]:
     """Return a run's input, with a `cohort` of the task's devices added if only they could train in it.
+
+    `now` is the time in seconds since 1970, at which the task's devices are counted.
 
     Raises:
         InvalidRunInput: the input is invalid.
@@ -53,11 +63,15 @@ def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -
         return {**given}
     task = wanted.task
     spec = find_current_spec(stores.models, wanted.task)
+    # `count.total` has all devices of the task, `count.training` those that ask for work, and `count.may_train` those
+    # of them that are not suspended.
     count = None if stores.devices is None else stores.devices.task_devices.count(task, now)
     if count is not None and count.may_train:
+        # An evaluation trains nothing, so it gets the usual number even for a learner.
         size = choose_round_size(count.may_train, None if wanted.is_evaluation else spec)
         # A round gets enough devices for the input's goal and quorums, as far as the task has them.
         size = max(size, min(wanted.fewest_seats, count.may_train))
+        # A `clients_per_round` that the user has set becomes the number of devices.
         is_given = "clients_per_round" in wanted.model_fields_set
         return {**given, "cohort": {"device": wanted.clients_per_round if is_given else size}}
     # No device may train. The cases below name the most specific cause that is known.
@@ -69,6 +83,7 @@ def add_task_devices(stores: TaskStores, given: Mapping[str, Any], now: float) -
     start = (
         f"start them with `edgetrain device run --task {task} --train DIR`, or let the run wait for some with --devices"
     )
+    # `SAMPLE_TASK` is the task whose data `edgetrain setup` imports. It gets no advice to enrol or to import here.
     if task != SAMPLE_TASK and stores.devices is not None and stores.devices.task_devices.has_revoked_trainers(task):
         raise DataNotFound(
             f"the devices that asked for the work of task {task!r} are revoked: "

@@ -1,8 +1,15 @@
 """Give work to sites, wake them, and end a round's wait for them.
 
-A *job* is a site's row with its current work in a run, and the outcome so far. A site in an AWS account is woken by a
-call to its function, and a site on a server polls. The state machine waits with a task token, which is returned when no
-site is left to wait for.
+A round (`server/rounds/participants/site_rounds.py`) or an operator's question (`sdk/sites/asking.py`) calls
+`hand_out`. The API calls `end_wait_if_done` after each site's answer, and the removal or suspension of a site calls
+`stop_waiting_for`.
+
+A *job* is the state table's row with a site's current work in a run. Its `terms` say what is asked, and of which sites,
+and its `outcome` what has happened so far. An outcome *has ended* if the site has answered, or cannot be reached. A
+site in an AWS account is woken by a call to its function, and a site on a server polls. The state machine waits with a
+task token, which is returned to Step Functions when no site is left to wait for.
+
+*Peers* are sites that mask their updates against each other, so that the masks cancel only in the sum of all.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -14,13 +21,15 @@ from edgetrain.contracts import PeerMasks, SiteJob, SiteOutcome, SiteTerms, Tall
 from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
 from edgetrain.server.state.waiting import WaitingTasks
 
+#: The number of threads that store jobs and wake sites.
 AT_ONCE: Final = 16
 
 
 def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
     """Record each site's job in one run, and wake the site. `jobs` is by site.
 
-    A site that has done the same work before keeps its result.
+    A site that has done the same work before keeps its result, so the call can be repeated. `wake` calls a site's
+    function, and returns None, or else the *obstacle* that has prevented that.
 
     Returns:
         Whether all sites are now at work. The last answer will then end the wait; otherwise the caller has to check.
@@ -32,10 +41,15 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
     earlier = {job.outcome.site: job for job in store.jobs_in(run_id, jobs)}
 
     def record(site: str) -> SiteJob:
+        """Store a site's job, merged with the one that is stored already, and return it."""
         return store.change_job(site, run_id, partial(_given, jobs[site]), earlier.get(site))
 
     def give(job: SiteJob) -> bool:
-        """Wake a site, and return whether it is now at work. One that is gone or cannot be woken is marked so."""
+        """Wake a site, and return whether it is now at work.
+
+        A site that is gone, or cannot be woken, is recorded as not reachable. `details` then has further fields of its
+        outcome, and is empty for the default obstacle, `gone`.
+        """
         site = job.outcome.site
         row = rows.get(site)
         if job.outcome.has_ended:
@@ -63,11 +77,15 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
         is_in_vain = any(
             _needs_all(job) and not job.outcome.has_ended and job.outcome.site not in rows for job in recorded
         )
+        # `list` waits for all sites and raises their errors; `all` by itself would stop at the first False.
         return all(list(pool.map(give, recorded)))
 
 
 def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:
-    """Return what has become of this work at each of its sites."""
+    """Return the outcome of this work at each of its sites, in the order of `terms.sites`.
+
+    A site whose job is missing, or is for other work, gets an empty outcome, which has not ended.
+    """
     found = {
         other.outcome.site: other.outcome
         for other in store.jobs_in(terms.run_id, terms.sites)
@@ -89,7 +107,7 @@ def _needs_all(job: SiteJob) -> bool:
 
 
 def end_wait_if_done(store: SiteStore, waiting: WaitingTasks, job: SiteJob) -> None:
-    """Let the job's round go on if no site is left to wait for."""
+    """Send back the job's task token, if it has one and no site is left to wait for, so that its round continues."""
     if job.task_token is not None and is_over(job, outcomes_of(store, job.terms)):
         waiting.succeed(job.task_token)
 
@@ -97,10 +115,12 @@ def end_wait_if_done(store: SiteStore, waiting: WaitingTasks, job: SiteJob) -> N
 def stop_waiting_for(store: SiteStore, waiting: WaitingTasks, site: str, now: float) -> None:
     """End the unanswered work of a site whose row says that it has left or is suspended.
 
+    The row has to be written before this call, because `hand_out` relies on that order. `now` is in seconds since 1970.
     After a failure, repeat the call.
     """
 
     def gone(known: SiteJob, stored: SiteJob | None) -> SiteJob:
+        """Return the job as not reachable, unless it has ended meanwhile. `stored` is its latest state, if any."""
         job = stored or known
         return job if job.outcome.has_ended else changed(job, is_reachable=False)
 
@@ -110,15 +130,16 @@ def stop_waiting_for(store: SiteStore, waiting: WaitingTasks, site: str, now: fl
 
 
 def changed(job: SiteJob, **outcome: object) -> SiteJob:
-    """Return the job with these fields of its outcome."""
+    """Return a copy of the job in which these fields of its outcome are replaced."""
     return job.model_copy(update={"outcome": job.outcome.model_copy(update=outcome)})
 
 
 def _given(fresh: SiteJob, stored: SiteJob | None) -> SiteJob:
     """Return the job to store when work is handed out, possibly for the second time.
 
-    New work replaces the stored job. The same work stays as it is unless it has failed: then it begins again, with the
-    same ticket.
+    `fresh` is the job that is handed out, and `stored` the site's present job in this run, if it has one. New work
+    replaces the stored job. The same work stays as it is unless it has failed: then it begins again, with the same
+    ticket, and `wakes` counts the attempts.
     """
     # The site's latest visit in this run is kept, even if it was for earlier work.
     fresh = fresh.model_copy(update={"visit": None if stored is None else stored.visit})
