@@ -3,6 +3,11 @@
 The caller's account authenticates the request, and adds headers with the caller's identity and policies. The account
 that owns the resource then decides whether to allow it. A function's owner is in its ARN. A bucket's name does not show
 its owner, so the other accounts are asked in turn.
+
+Each account of an embedded cloud is a separate process with its own data directory. The *first* account always exists,
+and its directory contains those of the others. A `Place` is an account with its region, and `ACCOUNT` is this
+process's. The *front* (`front.py`) receives all HTTP requests, and asks `Forwarder.answer` whether one is for another
+account. `cloud.py` creates the forwarder, and serves `OwnBuckets`.
 """
 
 import logging
@@ -37,13 +42,18 @@ logger = logging.getLogger(__name__)
 
 #: The path at which an account answers whether it has a bucket.
 BUCKETS: Final = "/_localcloud/buckets/"
+#: The beginning of a path in Lambda's API: the API's date, and the function's name or ARN.
 FUNCTION: Final = re.compile(r"/[\d-]+/functions/(?P<function>[^/]+)")
 #: Headers that belong to one connection, or that identify the caller to its own account.
 NOT_FORWARDED: Final = frozenset({"connection", "keep-alive", "transfer-encoding", "expect", TOKEN, HEADER})
+#: Headers of the owner's response that are dropped, because they belong to that connection or server.
 NOT_RETURNED: Final = frozenset({"connection", "keep-alive", "transfer-encoding", "date", "server"})
-#: A function may take any time to answer, because invocations wait for a free processor.
+#: The time-outs in seconds for a forwarded request. A function may take any time to answer, because invocations wait
+#: for a free processor.
 CALLING: Final = Timeout(connect=5, read=None)
+#: The time-out for asking an account whether it has a bucket.
 ASKING: Final = Timeout(total=10)
+#: The most accounts, and the most connections to each, that are kept open for reuse.
 CONNECTIONS: Final = 32
 
 
@@ -58,6 +68,7 @@ class Forwarder:
     """Implements `front.Others` for the account with this data directory."""
 
     def __init__(self, data_dir: Path, authoriser: Authoriser, regions: Regions) -> None:
+        """`authoriser` identifies callers and checks their policies. `regions` knows this account's enabled regions."""
         self._own = data_dir
         self._first = first_folder(data_dir)
         self._authoriser = authoriser
@@ -66,6 +77,7 @@ class Forwarder:
 
     def answer(self, service: str, request: Request) -> Reply | None:
         """Return the response to a request for another account's resource, or None if it is for this account."""
+        # A request that was forwarded to this account is never passed on again.
         if service not in {"lambda", "s3"} or is_forwarded(request):
             return None
         return self._answer_for_function(request) if service == "lambda" else self._answer_for_bucket(request)
@@ -73,6 +85,7 @@ class Forwarder:
     # --- Lambda
 
     def _answer_for_function(self, request: Request) -> Reply | None:
+        """Forward or refuse a request for another account's function. Return None for any other request."""
         named = FUNCTION.match(request.path)
         region = region_of(request)
         place = None if named is None else function_place(named["function"], region)
@@ -80,8 +93,10 @@ class Forwarder:
             return None
         # This keeps the body in memory, so it can be forwarded later, and a refusal leaves nothing unread.
         request.body()
+        # In a region that the account has not enabled, its credentials are unknown.
         if not self._regions.is_enabled(region):
             return refusals.reply("lambda", request, refusals.unknown_key())
+        # A function can be called only through the endpoint of its own region.
         if place.region != region:
             return error_reply(unreachable(place.region, region))
         # This checks the caller's own policies, and stores the caller with the request. The owner checks the
@@ -102,11 +117,13 @@ class Forwarder:
     # --- S3
 
     def _answer_for_bucket(self, request: Request) -> Reply | None:
+        """Forward or refuse a request for another account's bucket. Return None if no other account has it."""
         address = address_of(use_path_style(request))
         owner = None if not address.bucket or _is_here(address.bucket) else self._find_bucket_owner(address.bucket)
         if owner is None:
             return None
-        request.body()
+        request.body()  # as for a function above
+        # The caller is only identified here. The owner evaluates both the caller's policies and the bucket's.
         try:
             caller = self._authoriser.caller_of(request)
         except Rejected as rejected:
@@ -134,8 +151,9 @@ class Forwarder:
         return None
 
     def _forward(self, owner: RunningCloud, service: str, request: Request, caller: Caller) -> Reply | None:
-        """Return the response of the resource's owner, or None if its process has ended."""
+        """Send the request to the resource's owner, and return its response, or None if it does not answer."""
         headers = {name: value for name, value in request.headers("").items() if name not in NOT_FORWARDED}
+        # WSGI keeps the content type apart from the other headers.
         if kind := request.header("content-type"):
             headers["content-type"] = kind
         query = request.environ.get("QUERY_STRING")
@@ -162,11 +180,12 @@ class Forwarder:
 
 
 def _is_here(bucket: str) -> bool:
+    """Return whether this account has a bucket of this name."""
     return bucket in objects.backend().buckets
 
 
 def _has_account(folder: Path, place: Place) -> bool:
-    """Return whether the cloud has this account, in this region."""
+    """Return whether the cloud has this account, in this region. `folder` is where its data directory would be."""
     return place == FIRST or (is_further(folder) and place_in(folder) == place)
 
 

@@ -2,6 +2,10 @@
 
 No image is built. The ENTRYPOINT has to be a Python program, which then runs with this machine's Python and packages,
 in the image's build context.
+
+An endpoint (`plan.py`) and a training job (`training/life.py`) call `find_program`, and then `with_word` for the
+`Program` that they start. The *build context* is the folder from which Docker would build the image. `Images` finds it
+by the image's tag in the CDK's *assemblies*, the folders with a synthesised application.
 """
 
 import os
@@ -17,6 +21,7 @@ from localcloud.place import REGION
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages
 from localcloud.sagemaker.image_process import Program
 
+#: The accepted first words of an ENTRYPOINT.
 PYTHONS: Final = frozenset({"python", "python3"})
 #: Environment variable with the folder that corresponds to /opt/ml (see training_jobs/folders.py).
 BASE_VARIABLE: Final = "SAGEMAKER_BASE_DIR"
@@ -33,11 +38,16 @@ class ImageProgram:
     arguments: tuple[str, ...]
     context: Path
     variables: Mapping[str, str]
-    #: Whether a RUN of the Dockerfile sets the modes that COPY has kept.
+    #: Whether the Dockerfile changes the files' permissions with `RUN chmod -R`. Otherwise they are those of the
+    #: context, because COPY keeps them.
     sets_modes: bool = False
 
     def check_readable(self) -> None:
-        """Raise `CannotRun` unless all users may read the program: a serverless container is not the files' owner."""
+        """Raise `CannotRun` unless all users may read all files of the program.
+
+        A serverless endpoint's container does not run as the files' owner. The process here does, so without this check
+        the mistake would only show on AWS.
+        """
         if self.sets_modes:
             return
         for path in self.context.rglob("*"):
@@ -71,6 +81,8 @@ class ImageProgram:
         return Program(
             arguments=[*self.arguments, word],
             folder=self.context,
+            # Later entries win: the model's or job's variables override the image's ENV, and neither overrides the
+            # entries after them.
             variables={
                 "PATH": os.environ.get("PATH", os.defpath),
                 "LANG": "C.UTF-8",
@@ -97,6 +109,7 @@ def find_program(uri: str, images: Images) -> ImageProgram:
     if image is None:
         raise CannotRun(f"the image {uri} does not belong to an assembly that the embedded cloud can run")
     try:
+        # A *stage* is the list of instructions from one FROM on. The image's `target` names the one to build.
         by_name = stages((image.context / image.dockerfile).read_text())
         # Without a target, Docker builds the last stage.
         stage = list(by_name.values())[-1] if image.target is None else by_name[image.target]
@@ -111,6 +124,7 @@ def find_program(uri: str, images: Images) -> ImageProgram:
 
 
 def _access(credentials: Credentials, endpoint_url: str) -> dict[str, str]:
+    """Return the variables with which boto3 calls the embedded cloud as the container's role."""
     return {
         "AWS_ENDPOINT_URL": endpoint_url,
         "AWS_ACCESS_KEY_ID": credentials.access_key_id,

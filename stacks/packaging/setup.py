@@ -1,7 +1,11 @@
 """Build the archives with which a deployment fills itself: the web app, the sample digits and the detectors.
 
-They become assets of the custom resource `Setup` (`stacks/constructs/setup.py`). A child process builds each one. A
-small text file in the cache, named by the hash of the sources, records the name of the resulting zip file.
+`stacks/application.py` calls `build_setup_archives` during the synthesis. The archives become assets of the custom
+resource `Setup` (`stacks/constructs/setup.py`), which stores their contents while the stack is deployed. Each of these
+contents is a *part*, and `PARTS` has the parts' names for messages.
+
+A child process builds each archive. A small text file in the cache, the *record*, is named by the hash of the sources,
+and has the name of the resulting zip file. So a part is built again only after its sources have changed.
 """
 
 import subprocess
@@ -20,12 +24,17 @@ from edgetrain.errors import BuildFailed
 from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "setup"
+#: The module that the child process runs. Its arguments are the part, the project's folder and the output folder.
 BUILDER: Final = "edgetrain.sdk.cloud.setup_archives"
 
 
 @dataclass(frozen=True)
 class SetupArchives:
-    """The parts that have a zip file, whose name has the hash of its content, and those that could not be built."""
+    """The result of `build_setup_archives`.
+
+    `built` has the zip file of each part, whose name contains the hash of its content. `unbuilt` are the parts whose
+    build has failed.
+    """
 
     built: Mapping[Part, Path] = field(default_factory=dict)
     unbuilt: tuple[Part, ...] = ()
@@ -34,7 +43,8 @@ class SetupArchives:
 def build_setup_archives(parts: Iterable[Part], cache: Path = CACHE, project: Path = PROJECT) -> SetupArchives:
     """Return the archives of these parts, from the cache if possible.
 
-    A failure is printed, because all else can be deployed.
+    A failed build is printed and not raised, because the application can be deployed without that part. `project` is
+    the application's folder.
     """
     wanted = tuple(parts)
     if not wanted:

@@ -1,7 +1,14 @@
 """Find the version of a task to serve (docs/adr/0008), and download its files.
 
-The pointer `models/<task>/served.json` names it. Without a pointer no version was ever promoted: a task's own endpoint
-then serves the first model in the model folder, which is version 1, and if that folder is empty, nothing.
+This runs in the container of a SageMaker endpoint. `models.py` asks the `Registry` for the live version, and `pool.py`
+loads the model from its `files`.
+
+The pointer `models/<task>/served.json` in ModelsBucket names the live version, with the hash of its *manifest*. The
+manifest lists the version's files with their hashes, so every download is verified.
+
+Without a pointer, no version was ever promoted. The shared endpoint, which serves all tasks, then has no model for the
+task. An endpoint for only one task serves the model that SageMaker has unpacked into the container's *model folder*, as
+version 1, unless that folder is empty.
 """
 
 import hashlib
@@ -34,7 +41,7 @@ class Version:
 class Registry:
     """Finds and downloads published versions.
 
-    The store's errors pass unchanged, so that a store that does not answer is never taken for one without a promotion.
+    The store's errors are not caught, so that an outage is never mistaken for a task without a live version.
 
     Attributes:
         store: the models' bucket. Without it, there is only the model in `first`.
@@ -52,7 +59,7 @@ class Registry:
         Raises:
             DataInvalid: the pointer is damaged.
         """
-        if self.task not in {None, task}:
+        if self.task not in {None, task}:  # this endpoint serves only another task
             return None
         if self.store is None:
             return Version(task, FIRST_VERSION)
@@ -68,8 +75,10 @@ class Registry:
     def read_version(self, task: str, number: int) -> Version:
         """Return a published version with the hash of its manifest, whether or not it was promoted.
 
+        The self-test before a promotion uses this.
+
         Raises:
-            ObjectNotFound: it does not exist here.
+            ObjectNotFound: the version does not exist, or this container cannot read it.
         """
         if self.store is None or self.task not in {None, task}:
             raise ObjectNotFound(f"this container cannot read the versions of task {task}")
@@ -78,9 +87,9 @@ class Registry:
 
     @contextmanager
     def files(self, version: Version) -> Iterator[tuple[Path, GoldenTest | None]]:
-        """Provide a folder with a version's files, and its test image's detections.
+        """Yield a folder with the files that run a version, and the detections expected in its test image, or None.
 
-        Downloaded files are deleted afterwards.
+        Downloaded files are deleted at the end of the block. The model folder is yielded as it is.
 
         Raises:
             ObjectNotFound, DataInvalid: a file is missing, or has changed.

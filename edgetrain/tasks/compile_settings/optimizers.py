@@ -1,4 +1,9 @@
-"""Translate a Keras optimiser into the settings of clients."""
+"""Translate a Keras optimiser into the settings of clients.
+
+A user may choose the optimiser with `model.compile`. Clients train without Keras, and have only the optimisers in
+`NAMES`, with the settings in `FIELDS`. `settings.py` calls `client_settings`, which refuses any other optimiser or
+setting, so that none is silently ignored.
+"""
 
 from collections.abc import Collection
 from typing import Any, Final
@@ -9,6 +14,7 @@ from edgetrain.contracts import OPTIMIZERS, OptimizerName
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.keras_internals import excludes_from_decay, given_rate
 
+#: Keras's class -> the clients' name for it. A subclass is not accepted.
 NAMES: Final[dict[type, OptimizerName]] = {
     optimizers.SGD: "sgd",
     optimizers.Adam: "adam",
@@ -22,7 +28,8 @@ FIELDS: Final = {
     "epsilon": "optimizer_epsilon",
     "global_clipnorm": "clip_norm",
 }
-#: Settings without an effect of their own.
+#: Settings that may have any value, because they have no effect by themselves. The last two need `use_ema`, which is
+#: refused.
 IDLE: Final = ("name", "ema_momentum", "ema_overwrite_frequency")
 # Settings that clients lack -> what the refusal suggests instead.
 INSTEAD: Final = {
@@ -37,7 +44,8 @@ DIGITS: Final = 6
 def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
     """Return the fields of `ClientSettings` with which a client takes the same steps as a Keras optimiser.
 
-    `stated` names the fields that the task sets itself. A schedule is accepted only if the learning rate is among them.
+    `stated` names the fields that the task sets itself, and that override the optimiser's. A schedule of the learning
+    rate cannot be translated, so it is accepted only if `learning_rate` is among them.
 
     Raises:
         TaskInvalid: clients lack the optimiser, or one of its settings.
@@ -57,6 +65,7 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
     defaults = type(optimizer)().get_config()
     settings: dict[str, Any] = {"optimizer": name}
     for key, value in config.items():
+        # A setting that clients lack is harmless as long as it has Keras's default.
         if key not in (*FIELDS, *IDLE) and value != defaults[key]:
             raise TaskInvalid(
                 f"{compiled} and {key}={value!r}, which clients do not have: "
@@ -65,6 +74,7 @@ def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
         # A value that equals the clients' default for this optimiser is left out.
         if key in FIELDS and value is not None and value != OPTIMIZERS[name].get(FIELDS[key]):
             settings[FIELDS[key]] = value
+    # The rate is always in `settings`, because `OPTIMIZERS` has no default for it.
     rate = settings.pop("learning_rate")
     if callable(given_rate(optimizer)):  # a schedule or a function
         if "learning_rate" not in stated:

@@ -1,9 +1,13 @@
-"""Cut a model behind its leading frozen layers, into a *front* and a *head*.
+"""Cut a Keras model behind its leading frozen layers, into a *front* and a *head*.
 
-The front's output for an example, its *features*, is the same in every step. So a client computes it once, and then
-trains only the head on the stored features (ADR 2).
+A layer is *frozen* if training does not change it, as in a pretrained backbone. The front's output for an example, its
+*features*, is the same in every step. So a client computes it once, and then trains only the head on the stored
+features (ADR 2). `preparing.py` calls `halves_of` when a task is compiled into a training program.
 
-Importing this module imports TensorFlow.
+A *host* is the process that runs that program, and stores the features. A model may end its frozen part with
+`round_features` (`tasks/pretrained/rounding.py`), whose output a host can store in bytes without loss.
+
+Keras's symbolic tensors and its variables are looked up by their `id`. Importing this module imports TensorFlow.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -23,11 +27,13 @@ from edgetrain.tasks.compiler.variables import NAMES, program_variables
 from edgetrain.tasks.keras_internals import Functional, get_keras_mask, run_graph
 from edgetrain.tasks.pretrained import rounding
 
+#: The name of the features in the task's description, unless they are rounded.
 FEATURES: Final = "features"
 #: Maximum size of an example's features relative to the example: a host stores those of all examples.
 MAX_TIMES: Final = 4
 #: Allowed relative difference between two outputs for the same example, if no layer is random.
 ROUNDING: Final = 1e-3
+#: The seed of the made-up examples in `_is_repeatable`.
 SEED: Final = 17
 
 
@@ -65,10 +71,12 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
     Raises:
         TaskInvalid: the frozen layers round only some of their features.
     """
+    # These are the variables that training changes: the trainable weights, and statistics such as moving means.
     weights = program_variables(model)
     cut = _Cut({id(variable) for variable in weights.values()}, fixed_modes(model))
     example = Input(model.inputs[0].shape[1:], dtype=model.inputs[0].dtype)
     answer = cut.through(model, example)
+    # With `always`, any layer before the cut makes a front. A feature that is the example itself has none before it.
     has_front = cut.has_frozen or (always and any(feature is not example for feature in cut.features))
     if not cut.features or not has_front or any(get_keras_mask(feature) is not None for feature in cut.features):
         return None
@@ -81,11 +89,13 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
         )
     if not always and sum(map(prod, unrounded)) > MAX_TIMES * prod(example.shape[1:]):
         return None
+    # A program has one tensor of features. Several are concatenated by the front, and divided again by the head.
     front = Model(example, _joined(cut.features))
     head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)
     # Features that are stored once cannot stand for ones that differ in each step.
     if not is_rounded and not _is_repeatable(front):
         return None
+    # The head is compiled in place of the model, so it needs the model's loss and the user's own metrics.
     head.loss = model.loss
     head.own_metrics = getattr(model, "own_metrics", {})
     # `program_variables` reads this attribute, so the head's weights keep their names and order in the whole model.
@@ -105,11 +115,21 @@ def frozen_numbers(model: Any) -> int:
 class _Cut:
     """Traverses a model, including models inside it, and calls the layers of the head on new inputs.
 
-    `features` are the tensors between the frozen layers and the head, and `inputs` replace them in the head.
-    `modes` are those of `fixed_modes`.
+    The model is called on a symbolic example, layer by layer. A layer of the front is called as usual. A layer of the
+    head gets a new `Input` in place of each tensor that comes from the front, so that the head becomes a separate
+    graph.
+
+    Afterwards, `features` are those tensors of the front, and `inputs` their replacements, in the same order.
+    `has_frozen` says whether any layer of the front has weights.
     """
 
     def __init__(self, learned: set[int], modes: Mapping[int, bool]) -> None:
+        """Start with an empty front.
+
+        Args:
+            learned: The `id` of each variable that training changes.
+            modes: By a layer's `id`, the value of `training` if the model always calls it with the same one.
+        """
         self._learned = learned
         self._modes = modes
         #: Tensors computed from the example by frozen layers, by identity.
@@ -121,12 +141,12 @@ class _Cut:
         self.rounded = set[int]()
 
     def through(self, model: Any, example: Any) -> Any:
-        """Return the model's output as a tensor of the head."""
+        """Traverse the model from the symbolic `example`, and return its output as a tensor of the head."""
         self._fixed[id(example)] = example
         return self._to_head(self._inside(model)(example))
 
     def _inside(self, model: Any) -> Callable[..., Any]:
-        """Return a function that calls a model's layers one by one."""
+        """Return a function that runs a model's graph, with `_replace_layer(layer)` in place of each layer."""
         graph = Model(model.inputs, model.outputs)
         return lambda *inputs, **_: run_graph(graph, tree.flatten(inputs), self._replace_layer)
 
@@ -152,6 +172,7 @@ class _Cut:
             ):
                 args, kwargs = tree.map_structure(self._to_head, (args, kwargs))
                 return layer(*args, **kwargs)
+            # Any other layer belongs to the front, and so do its outputs.
             answers = layer(*args, **kwargs)
             self._fixed |= {id(answer): answer for answer in tree.flatten(answers)}
             self.has_frozen = self.has_frozen or bool(variables)
@@ -165,6 +186,7 @@ class _Cut:
         """Return the head's input that replaces a tensor from frozen layers; return anything else unchanged."""
         if id(value) not in self._fixed:
             return value
+        # A tensor that several layers of the head read becomes one feature, with one input.
         places = [id(feature) for feature in self.features]
         if id(value) not in places:
             self.features.append(value)
@@ -188,7 +210,10 @@ def _joined(features: Sequence[Any]) -> Any:
 
 
 def _over_joined(inputs: Sequence[Any], answer: Any) -> Any:
-    """Return a head whose input is the concatenated features."""
+    """Return a head that takes the features as `_joined` concatenates them.
+
+    It cuts that vector into pieces with the shapes of `inputs`, from which the head's layers compute `answer`.
+    """
     sizes = [prod(tensor.shape[1:]) for tensor in inputs]
     ends = [sum(sizes[:number]) for number in range(len(sizes) + 1)]
     row = Input((ends[-1],))

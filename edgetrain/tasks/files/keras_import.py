@@ -1,6 +1,10 @@
 """Import Keras, if possible without the optional libraries for which it only offers adapters.
 
-Importing these takes two fifths of the time of importing Keras (ADR 98).
+Importing these takes two fifths of the time of importing Keras (ADR 98). A Keras that was imported without them may
+lack its adapters for the rest of the process, so that is safe only if no code of the user's follows.
+
+A *generated* task is a Python file that Edgetrain writes from the user's data. `sdk/tasks/proposals.py` loads such a
+file within `loading_generated_task`. `model_file.py`, which loads a task's model, calls `import_keras`.
 """
 
 import sys
@@ -14,6 +18,7 @@ from edgetrain.common.gc_tuning import keep_for_good
 
 #: Keras imports each of these if it is installed, and works without it.
 OPTIONAL_LIBRARIES: Final = ("IPython", "matplotlib", "pandas", "scipy", "sklearn")
+#: True within `loading_generated_task`.
 _IS_GENERATED: Final = ContextVar("is_generated", default=False)
 
 
@@ -30,7 +35,8 @@ def loading_generated_task() -> Iterator[None]:
 def import_keras() -> None:
     """Import Keras, and hide its optional libraries if no code of the user's can need them.
 
-    That is so only in a command's own process, while it loads a task that it has just generated.
+    That is so only if this process is the command `edgetrain` (`IS_OWN_PROCESS`), and not a user's Python program, and
+    only while it loads a task that it has just generated.
     """
     with ExitStack() as stack:
         if _IS_GENERATED.get() and IS_OWN_PROCESS.get():
@@ -43,7 +49,7 @@ def import_keras() -> None:
 
 @contextmanager
 def _hide_optional_libraries() -> Iterator[None]:
-    """Within the block, importing one of them raises `ModuleNotFoundError`, unless it has been imported before."""
+    """Within the block, make the import of each of `OPTIONAL_LIBRARIES` fail, unless it was imported before."""
     hidden = [name for name in OPTIONAL_LIBRARIES if name not in sys.modules]
     # Python refuses to import a module whose entry is None.
     sys.modules.update(dict.fromkeys(hidden))  # type: ignore[arg-type]

@@ -1,4 +1,12 @@
-"""Helpers that the providers share."""
+"""The base class and the helpers that the providers share.
+
+A *provider* creates, updates and deletes the resources of one CloudFormation type, such as `AWS::S3::Bucket`, while the
+embedded cloud deploys a stack. `Provider` in `cloudformation/resources.py` is the interface, and the other modules of
+this package implement it.
+
+`Declared` is a resource as the template has it, with all references resolved. `Resource` is one that exists. `Made` has
+the values that `Ref` and `Fn::GetAtt` return for it.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
@@ -15,6 +23,8 @@ class ServiceProvider(ABC):
 
     A subclass sets the type's name (`kind`), the service's name in boto3 (`service`), the property that may name a
     resource (`named_by`), those whose change replaces it (`immutable`), and all that it accepts (`properties`).
+
+    `named_by` is empty if a template cannot name the resource. `properties` is None if any property is accepted.
     """
 
     kind: ClassVar[str]
@@ -28,14 +38,17 @@ class ServiceProvider(ABC):
 
     @property
     def client(self) -> Any:
+        """The service's boto3 client, whose requests reach this cloud without a socket."""
         return self._clients.client(self.service)
 
     @abstractmethod
     def create(self, declared: Declared) -> Made: ...
 
+    # Changes the resource in place. A change of an `immutable` property replaces it, and does not come here.
     @abstractmethod
     def update(self, resource: Resource, declared: Declared) -> Made: ...
 
+    # Must succeed if the resource is gone already (see `unless_gone`).
     @abstractmethod
     def delete(self, resource: Resource) -> None: ...
 
@@ -52,7 +65,7 @@ def flat_tags(properties: Mapping[str, Any]) -> dict[str, str]:
 
 
 def unless_gone(call: Callable[[], Any], codes: Iterable[str]) -> None:
-    """Delete a resource, and ignore the given error codes for a missing one."""
+    """Run `call`, which deletes a resource. Ignore the error `codes`, by which the service says that it is missing."""
     try:
         call()
     except ClientError as error:

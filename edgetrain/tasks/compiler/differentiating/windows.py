@@ -1,7 +1,12 @@
 """A sliding window over the inner axes of a tensor [batch, ..., channels].
 
-The replacements of convolutions and pooling are built on it. It uses only slices, pads, sums and reshapes, which LiteRT
-runs fast for any tensor.
+When a model is compiled into a training program, operators that LiteRT lacks or runs slowly are replaced.
+`depthwise.py`, `products.py` and `pooling.py` build their replacements of convolutions, pooling and their gradients on
+`Windows`. It uses only slices, pads, sums and reshapes, which LiteRT runs fast for any tensor.
+
+The *inner* axes are those between the batch and the channels, such as an image's height and width. An *element* is one
+cell of the window, so a 3 x 3 kernel has nine. `Windows.seen` gives one tensor for each element, with the values that
+it reads as the window slides. `Windows.returned` is the way back, which a gradient takes.
 """
 
 from collections.abc import Sequence
@@ -16,6 +21,7 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Tensor
 from edgetrain.tasks.compiler.lowering.ops import window
 
+#: One number for each inner axis.
 Extents = tuple[int, ...]
 
 
@@ -25,6 +31,8 @@ class Windows:
 
     For each axis, `before` is the padding at its beginning, and `stops` the number of positions of the window, which is
     the length of the output.
+
+    `strides` are the distances between the window's positions, and `dilations` those between its elements.
     """
 
     source: Extents
@@ -36,7 +44,7 @@ class Windows:
 
     @classmethod
     def of(cls, operation: Operation, source: Sequence[int], size: Sequence[int]) -> Self:
-        """Read an operator's strides, dilations and padding."""
+        """Return the windows of a TensorFlow operator, from its attributes for strides, dilations and padding."""
         # The attributes also have entries for the batch and the channels, which are cut off.
         strides = tuple(operation.get_attr("strides")[1:-1])
         known = operation.node_def.attr
@@ -45,6 +53,7 @@ class Windows:
         # A span is the extent that a dilated window covers. `-(-a // b)` divides and rounds up.
         spans = [(length - 1) * apart + 1 for length, apart in zip(size, dilations, strict=True)]
         if padding == "SAME":
+            # TensorFlow pads just enough for these positions. The smaller half of the padding is at the beginning.
             stops = [-(-extent // stride) for extent, stride in zip(source, strides, strict=True)]
             before = [
                 max((stop - 1) * stride + span - extent, 0) // 2
@@ -62,7 +71,10 @@ class Windows:
 
     @cached_property
     def offsets(self) -> list[Extents]:
-        """Return the offsets of the window's elements from the first position of the tensor, in order."""
+        """Return the position in the tensor that each element reads at the window's first stop, in row-major order.
+
+        A negative one is in the padding. A window of 3 with a padding of 1 has the offsets -1, 0 and 1 on that axis.
+        """
         axes = zip(self.size, self.dilations, self.before, strict=True)
         return list(product(*(range(-low, size * apart - low, apart) for size, apart, low in axes)))
 
@@ -78,6 +90,7 @@ class Windows:
         """
 
         def only(extents: Extents, others: Extents) -> Extents:
+            """Return the entry of `extents` for `axis`, and those of `others` for the remaining axes."""
             return tuple(extents[index] if index == axis else other for index, other in enumerate(others))
 
         ones = (1,) * len(self.source)
@@ -88,13 +101,14 @@ class Windows:
         )
 
     def seen(self, x: Tensor, outside: float = 0.0) -> list[Tensor]:
-        """Return the input of each window element at all positions: [batch, *stops, channels].
+        """Return what each element reads from `x` at all stops: one tensor [batch, *stops, channels] for each offset.
 
-        Outside the tensor it is `outside`.
+        An element that reaches beyond `x` reads the value `outside`.
         """
         if self.is_pointwise:
             return [x]
         # The tensor is padded once, as far as any element reaches beyond it, and each element is then a slice of that.
+        # `lows` and `highs` are the padding at both ends of each axis, and `ends` is one past the last position read.
         lows = [-min(offset[axis] for offset in self.offsets) for axis in range(len(self.source))]
         ends = [
             max(offset[axis] for offset in self.offsets) + (self.stops[axis] - 1) * self.strides[axis] + 1
@@ -109,14 +123,16 @@ class Windows:
     def returned(self, parts: Sequence[Tensor], *, pads: bool = False) -> Tensor:
         """Do the transpose of `seen`: add each element's part to the position that it was read from.
 
-        The result has the shape [batch, *source, channels]. Positions that no element reads get zeros. These are stored
-        as constants in the file, unless `pads` is set and an operator pads them in.
+        `parts` has one tensor [batch, *stops, channels] for each offset, and the result is [batch, *source, channels].
+        Positions that no element reads get zeros. The zeros for those that a stride skips are stored as constants in
+        the program's file, unless `pads` is set and an operator pads them in.
         """
         if self.is_pointwise:
             return parts[0]
         return self._woven(list(zip(self.offsets, parts, strict=True)), 0, pads)
 
     def _at(self, x: Tensor, begin: Sequence[int]) -> Tensor:
+        """Return what one element reads from the padded `x`: the position `begin`, and one for each further stop."""
         ends = [
             low + (stops - 1) * stride + 1 for low, stops, stride in zip(begin, self.stops, self.strides, strict=True)
         ]
@@ -130,6 +146,7 @@ class Windows:
         With a stride, an element reads only every stride-th position, which is its *phase*. The parts of one phase are
         added, and the phases are then interleaved.
         """
+        # All axes are done. The parts that remain have the same offset, and are simply added.
         if axis == len(self.source):
             total = parts[0][1]
             for _, part in parts[1:]:
@@ -137,6 +154,7 @@ class Windows:
             return total
         stride = self.strides[axis]
         extent = self.source[axis]
+        # `length` is the number of positions in a phase, rounded up. A phase that no element reads is None in `phases`.
         length = -(-extent // stride)
         phases = list[Tensor]()
         for phase in range(stride):
@@ -152,6 +170,7 @@ class Windows:
                 for place, group in groups.items()
             ]
             phases.append(tf.add_n(moved) if moved else None)
+        # All phases have the same shape, which `some` supplies.
         some = next(phase for phase in phases if phase is not None)
         if stride == 1:
             return some
@@ -166,4 +185,5 @@ class Windows:
             filled = [tf.reshape(tf.zeros_like(some) if phase is None else phase, shape) for phase in phases]
             woven = tf.concat(filled, axis + 2)
         joined = tf.reshape(woven, [*some.shape[: axis + 1], length * stride, *some.shape[axis + 2 :]])
+        # `length` was rounded up, so the end may have to be cut off.
         return window(joined, axis + 1, 0, extent)

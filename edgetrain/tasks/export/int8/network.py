@@ -1,7 +1,11 @@
 """Read a detector's `model.tflite` into a graph that is easy to rewrite.
 
-The graph leads from the image to the *map*, which has the logits and a box for each cell. It leaves out the search for
-peaks that follows in the file; `conversion` writes its own. Tensors are known by their numbers.
+This is the first step of the conversion to int8: `conversion.py` calls `read_network`, `rewriting.py` changes the
+graph, and `calibration.py` measures its tensors.
+
+The graph leads from the image to the *map*, a grid with the classes' logits and a box for each cell. In the file, a
+search for *peaks* usually follows, which keeps only the cells whose logit no neighbour exceeds. The graph leaves that
+search out, and `conversion.py` writes its own. Tensors are known by their numbers, as in the file.
 """
 
 from collections.abc import Iterable
@@ -18,8 +22,9 @@ from edgetrain.errors import UsageError
 from edgetrain.models.detection.centres import BOXES, LOGITS
 from edgetrain.tasks.compiler.half_precision import operator_of
 
-#: A maximum with a number this low changes nothing:
-#: `edgetrain.tasks.compiler.freezing` keeps weights apart with such operators.
+#: Only *guards* have a constant below this. `edgetrain.tasks.compiler.freezing` adds them, to keep TensorFlow's
+#: converter from merging weights. A guard changes no value: it is a maximum with a very low constant, or for a weight
+#: `maximum(weight, minimum(a value of the image, -1e30))`, which seems to depend on the image.
 BELOW_ALL: Final = -1e29
 
 
@@ -42,8 +47,8 @@ class Node:
 class DetectorGraph:
     """A detector's operators (`steps`) in the order of their computation.
 
-    `shapes` has the shape of every tensor by its number, and `constants` the values of those that do not depend on the
-    image.
+    `input` and `outputs` are numbers of tensors. `shapes` has the shape of every tensor by its number, and `constants`
+    the values of those that do not depend on the image.
     """
 
     input: int
@@ -66,7 +71,7 @@ class DetectorGraph:
         return number
 
     def source(self, tensor: int) -> Node | None:
-        """Return the step that computes a tensor."""
+        """Return the step that computes a tensor, or None for the input or a constant."""
         return next((step for step in self.steps if step.output == tensor), None)
 
     def readers(self, tensor: int) -> list[Node]:
@@ -87,12 +92,11 @@ class DetectorGraph:
 def read_network(file: bytes) -> DetectorGraph:
     """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release.
 
-    Its only output is the map.
-
-    Whatever does not depend on the image becomes a constant, such as a kernel that is stored as float16.
+    The graph's only output is the map. Whatever does not depend on the image becomes a constant, such as a kernel that
+    the file stores as float16 and converts. The values of these come from running the file once.
 
     Raises:
-        UsageError: it has attention.
+        UsageError: the model has attention.
     """
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     _refuse_attention(model)
@@ -103,6 +107,7 @@ def read_network(file: bytes) -> DetectorGraph:
     constants = network.constants
     # The result of a maximum that is left out -> the tensor that it has passed on.
     aliases = dict[int, int]()
+    # The first constants are the tensors whose values are stored in the file.
     for number, tensor in enumerate(graph.tensors):
         if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
             constants[number] = np.zeros(shapes[number], np.int32)
@@ -114,17 +119,20 @@ def read_network(file: bytes) -> DetectorGraph:
         # The number -1 stands for an optional input that is missing, such as a bias.
         inputs = [aliases.get(number, number) for number in map(int, operator.inputs) if number >= 0]
         varying = [number for number in inputs if number not in constants]
-        # A guard is a minimum or a maximum that changes nothing (see `BELOW_ALL`), and is left out.
+        # A guard's minimum and maximum (see `BELOW_ALL`) are left out of the graph.
         is_guard = code in (Operator.MAXIMUM, Operator.MINIMUM) and any(
             number in constants and (constants[number] < BELOW_ALL).all() for number in inputs
         )
-        # A guard's minimum is always its very low constant, so it does not really depend on the image.
+        # A guard's minimum is always its very low constant, so it does not really depend on the image. A maximum of
+        # that and a weight then has only constant inputs, and becomes a constant, too.
         if not varying or (is_guard and code == Operator.MINIMUM):
             constants.update((number, interpreter.get_tensor(number)) for number in outputs)
         elif is_guard:
             aliases[outputs[0]] = varying[0]
         else:
             network.steps += [Node(code, inputs, number, operator.builtinOptions) for number in outputs]
+    # `named` has the file's outputs by name. `sources` leads from a step's output back to its first input, so two
+    # lookups go back over two steps.
     named = {graph.tensors[number].name.decode(): int(number) for number in graph.outputs}
     sources = {step.output: step.inputs[0] for step in network.steps}
     network.outputs = [sources[sources[named[BOXES]]]]  # the boxes are a reshaped slice of the map
@@ -137,6 +145,7 @@ def read_network(file: bytes) -> DetectorGraph:
 def _refuse_attention(model: Any) -> None:
     """Refuse a transformer before it is run: holding all its tensors would take gigabytes."""
     codes = {operator_of(model, operator) for operator in model.subgraphs[0].operators}
+    # Attention is recognised by having both of these operators.
     if {Operator.SOFTMAX, Operator.BATCH_MATMUL} <= codes:
         raise UsageError(
             "the model cannot be converted to int8, because it has attention: download it without --format int8, "
