@@ -1,8 +1,9 @@
 """Save a central training's state after each epoch, in the folder that SageMaker copies to S3.
 
 SageMaker restores that folder when it restarts an interrupted job, as on a spot instance. `fitting.py` then continues
-from `read_newest`, so an interruption loses at most one epoch. After the last epoch it restores the best epoch's
-weights with `read_tensors`.
+from `read_newest`, so an interruption usually loses only the unfinished epoch. If the newest checkpoint has not reached
+S3 completely, the job continues from an older one, or starts again if none is usable. After the last epoch,
+`fitting.py` restores the best epoch's weights with `read_tensors`.
 
 A checkpoint is one safetensors file, such as `epoch-00003.safetensors`. Its metadata have the `State` as JSON.
 """

@@ -81,12 +81,13 @@ def compare_labels(task: Task, counts: Mapping[str, int]) -> Growth:
 def merge_counts(counts: Mapping[str, int]) -> dict[str, int]:
     """Add up the counts of names that differ only in spelling.
 
-    Names that are numbers come first, in numerical order, because they may be positions of classes.
+    Names that are numbers come first, because they may be positions of classes. They are sorted by length and then as
+    text. That is the numerical order for positions (`2` before `10`), but not for all numbers (`10` before `1.5`).
     """
     totals = Counter[str]()
     for name, count in counts.items():
         totals[plain(name)] += count
-    # The sort is stable, so numbers of the same length keep the order that `merge_spellings` gives them.
+    # The sort is stable, so numbers of the same length keep the order as text that `merge_spellings` gives them.
     names = sorted(merge_spellings(counts), key=lambda name: (0, len(name)) if is_number(name) else (1, 0))
     return {name: totals[plain(name)] for name in names}
 

@@ -160,7 +160,6 @@ class Exchange:
             return _bearer_error("invalid_token", 401)
         if OPENID not in str(claims.get("scope", "")).split():
             return _bearer_error("insufficient_scope", 403)
-        # Booleans are returned as the texts "true" and "false".
         shown = {
             name: str(value).lower() if isinstance(value, bool) else value
             for name, value in attributes_of(client, user).items()

@@ -89,7 +89,7 @@ class Turns:
         *,
         constant_box: bool = False,
     ) -> None:
-        """Create the turns of one client.
+        """Keep what all turns of one client need. No program is loaded until an order names one.
 
         Args:
             store: has the strategy's state, and the secret that orders the examples.
@@ -161,10 +161,13 @@ class Turns:
             examples: the client's training and test examples.
             allowed: the owner's rules for this task.
             hides_failures: whether a failed or refused training gives an update of zeros with noise, not an error.
+                `UpdateLate` and `DataInvalid` are raised even then.
             deadline: the time at which training has to stop.
             clock: returns the time that the deadline refers to.
             note: receives sentences that only the owner may read.
-            metrics_noise: if given, only right and wrong answers are counted, with this much noise.
+            metrics_noise: if given, only right and wrong answers are counted, with this much noise. This method
+                then shares a tally without checking `allowed.shares` or `wants_metrics`, so the caller must check
+                both. A site's worker does so with `rules.choose_metrics_noise`, and a device passes None.
             has_budget: whether the owner has a privacy budget. The numbers of omitted examples are then not sent.
 
         Raises:
@@ -190,6 +193,8 @@ class Turns:
                 note(f"No metrics are shared: {error}")
         # `wants_noisy_tally` means that some sites add noise, and so count only right and wrong answers. All tallies in
         # one masked sum need the same layout, so this client does the same.
+        # This never replaces the owner's noise with 0. There is an exact tally only if the policy shares `metrics`, and
+        # a `metrics_noise` only if it shares `noisy_metrics`. `SitePolicy` refuses a task that has both.
         if order.terms.wants_noisy_tally and result.tally is not None:
             metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
         if metrics_noise is not None:
@@ -236,6 +241,8 @@ class Turns:
                 note=note,
             )
         except (UpdateRefused, StrategyInvalid, WorkRefused) as error:
+            # `UpdateLate` is a kind of `UpdateRefused`. `DataInvalid` is not, so it is never hidden. It mostly means
+            # that the round does not fit the task, but one example can cause it too, by an id that an embedding lacks.
             if not hides_failures or isinstance(error, UpdateLate):
                 raise
             # Sending nothing would tell the operator, without noise, that these examples cause the error.
@@ -245,6 +252,8 @@ class Turns:
         sent = describe_update(update.body, assignment.get_reported_examples(update.num_examples))
         if "loss" in allowed.shares:
             sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
+        # The number of examples was fixed when they were drawn, unless a trainer counts its own data. Then only the
+        # update has it. After a hidden failure, `update.num_examples` is 0, while `choices.examples` stays as it was.
         trained = update.num_examples if program.spec.counts_own_data else choices.examples
         return TurnResult(SiteOutput(result=result, update=sent), update.body, update.state, trained, tested)
 

@@ -46,7 +46,9 @@ def find_further_series(
         known: Columns that are known to divide it, such as the client column. Only their largest group is searched.
         taken: The columns with other roles.
         time_column: The value of `--time-column`.
-        is_forecast: Whether the log is a forecast's, whose times are taken to be exact.
+        is_forecast: Whether the log is a forecast's, whose times are taken to be exact. Any column of whole numbers may
+            then name the series. In other logs the times may be rounded, and a counter of the rows within one second
+            would look like a series' name. So there, a column of numbers counts only if it is named like an id.
     """
     # The search may add notes, which must not reach the caller's table.
     log = replace(select_largest_series(table, known), notes=[])
@@ -59,15 +61,17 @@ def find_further_series(
     times = joined.numbers(place).values
     if notation.form != "number":
         try:
+            # With `alone=False`, the column's other dates may show whether one such as 01/02/2024 has the day first.
             times = notation.read_seconds(joined, place, log.day_first, alone=False)
         except DataFileInvalid:  # the later survey of the clock reports this error, with its cell
             return ()
     # These are the places of the columns that cannot name a series.
     roles = {*clock.places, *map(log.find, [*known, *taken])}
     if is_forecast and time_column is None and not notation.has_dates(times):
-        # The clock has no dates, but another column may have dates that could not be read. It must not be taken for the
-        # name of a series, although the days of one series overlap in their times of day. The later survey of the clock
-        # refuses such dates.
+        # The clock has no dates, but another column may have dates that could not be read. For example, the clock runs
+        # from 00:00 to 23:00 on each day, and the column `Date` has an unknown format. All days then have the same
+        # times, as several series would, and `Date` would seem to name these. So it is excluded here, and the later
+        # survey of the clock refuses such dates.
         roles |= {*map(log.find, list_unread_times(log))}
     return find_series_columns(log, times, roles, has_exact_times=is_forecast)
 
@@ -96,8 +100,11 @@ def survey_series(logs: Logs, time_column: str | None, *, is_forecast: bool) -> 
 def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
     """Return the time zones of the first logs, for the setting `Windows.zones`.
 
-    They matter only if a forecast learns the hour of the day, or if its steps are days or months and its rows are at
-    midnight. Otherwise the result is empty.
+    The task uses them in one of two ways (`edgetrain/inputs/logs/zones.py`). If neither applies, the result is empty.
+
+    - A forecast that learns the hour of the day gives a note for later rows in another zone.
+    - A forecast whose steps are days or months recognises a midnight that was converted to another zone. With the zone
+      +01:00, it reads a later row at 23:00 UTC as 00:00 of the next day.
     """
     # `settings.steps` is "days" or "months" for a forecast that counts in these, and otherwise None.
     if not settings.needs_dates:
@@ -105,7 +112,8 @@ def survey_zones(logs: Logs, settings: Windows) -> tuple[str, ...]:
     zones = set[str]()
     parser = RowParser(settings, Counter())
     for log in read_first_logs(logs):
-        # A remainder means that a row is not at midnight.
+        # A remainder means that a row is not at midnight. The second use assumes that all rows are. Otherwise a row at
+        # 23:00 UTC may really be from that hour, and would be moved to the wrong day. Without zones, no row is moved.
         if settings.steps and (np.nan_to_num(parser.read_local_times(log)) % DAY).any():
             return ()
         if (clock := find_log_clock(log, given=settings.time_column)) is not None:

@@ -14,8 +14,9 @@ HIDDEN_EXAMPLES: Final = 1
 
 @dataclass(frozen=True)
 class Assignment:
-    """One client's work in a round.
+    """What a client needs to make its update, besides the model and its examples.
 
+    `terms` are the round's settings, and `client` is the client's id.
     `base_sha256` identifies the global model that the client starts from.
     With `hides_examples`, the service (the operator's cloud) must not learn the client's number of examples.
     """

@@ -1,7 +1,8 @@
 """`Connection`: which cloud the SDK talks to, and with which credentials. It makes all boto3 clients.
 
-The *embedded cloud* is Edgetrain's emulation of AWS on this machine. Only a connection to it has an `endpoint`, except
-that `resolve` also fills in one from the user's profile.
+The *embedded cloud* is Edgetrain's emulation of AWS on this machine. A connection to it has an `endpoint`, and one to
+AWS usually has none. But `find_connection` in `clouds.py` also takes any URL in `AWS_ENDPOINT_URL` as the endpoint, and
+`resolve` fills in one from the user's profile.
 """
 
 import os
@@ -48,7 +49,7 @@ class Connection:
 
     @property
     def is_local(self) -> bool:
-        """Return True for an embedded cloud, where requests are free."""
+        """Return whether there is an `endpoint`. Callers take any endpoint for an embedded cloud, whatever its host."""
         return self.endpoint is not None
 
     def client(self, service: str) -> Any:
@@ -129,12 +130,12 @@ class Connection:
 
 
 def _refuse_page(response_dict: Mapping[str, Any], **_: Any) -> None:
-    """Reject an HTML page as a response.
+    """Reject an HTML page with a 4xx status as a response. A page with any other status is left to botocore.
 
     AWS sends JSON or XML, so the page comes from a proxy, and botocore cannot read it.
 
     Raises:
-        UsageError: the response is an HTML page.
+        UsageError: the response is such a page.
     """
     status = response_dict["status_code"]
     kind = response_dict["headers"].get("content-type", "")

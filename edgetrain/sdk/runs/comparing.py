@@ -60,7 +60,6 @@ class Settings:
     epochs: float | None = None
 
     def __post_init__(self) -> None:
-        """Raise UsageError for invalid settings."""
         if self.times < 1:
             raise UsageError(f"the factor for large batches is {self.times}: expected at least 1")
         if self.warm_up_epochs < 0:
@@ -90,7 +89,8 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
 
     Raises:
         RunNotFound: the run does not exist.
-        UsageError: the run has no evaluated round.
+        UsageError: the run has a learner, a trainer or sites; it has the strategy fedmuon without the task's `fedsgd`
+            defaults; or it has no evaluated round.
         InvalidRunInput: the data have a privacy budget.
         DataInvalid: a stored object does not match the index or the run's record.
     """

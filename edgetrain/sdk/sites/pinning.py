@@ -108,7 +108,10 @@ def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) ->
 
     All other settings stay as they were at the start. While the file is invalid, the peers and shares stay too. New
     shares apply only if no other setting has changed, because the owner may have agreed to them only together with that
-    setting. `say` receives a line about each change and each new error.
+    setting.
+
+    `say` receives a line for each new error, and one when the peers change. When new shares apply, it receives a line
+    for every task. A change that is not applied gets no line.
     """
     fault = ""  # the last error that was reported, so that it is not repeated at each call
 

@@ -4,8 +4,9 @@ This is a step of the central training's state machine, and `lambdas/central/pro
 the SageMaker endpoint that answers predictions for a task. A task's *pointer* names its live version, and endpoints
 follow it. The pointer is moved only after the version has passed its self-test at the endpoint.
 
-A rejection is returned, not raised, and the state machine passes it to RejectModel. A success ends the training here,
-by writing its outcome.
+If the version fails its self-test, or the task has no endpoint, a rejection is returned, and the state machine passes
+it to RejectModel. A version that endpoints cannot run at all raises an error instead, which leads to FailTraining. A
+success ends the training here, by writing its outcome.
 """
 
 import time
@@ -43,7 +44,9 @@ def promote_model(
         clock: Returns the time, in seconds since 1970.
 
     Raises:
+        ModelNotFound: endpoints cannot run the version, for example because it lacks a file that they need.
         PromotionFailed: another promotion is in progress.
+        TransientError: the endpoint or S3 did not answer; a retry may succeed.
     """
     manifest = read_record(stores.models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
     # The record is written only once. A retry gets that of the first attempt back, and with it `before`, the pointer's

@@ -4,6 +4,10 @@ The web app fills its form for a new run from this answer. A task's *spec* is it
 default training settings. A task may have a *trainer*, which is the user's own training code, or a *learner* (trees or
 a solved layer), which takes no gradient steps. `fresh` returns a 200 response that must not be cached, and `shown`
 quotes a caller's value safely for a message.
+
+The Lambda handler in `lambdas/api/plan_run/` calls `get_plan_options`. It belongs to the CDK *application*, of which a
+user may keep a copy. An *earlier copy* was made from an earlier release, so its handler calls this code with the
+arguments of that release. `fleet` counts the devices that may train a task.
 """
 
 import time
@@ -71,10 +75,13 @@ def get_plan_options(
         RequestRefused: the caller is not an administrator (or, for `data`, not an operator), a parameter is wrong, or
             there is no such run.
     """
+    # A person's role is a group of the user pool, and every operator also counts as an administrator. A script has
+    # scopes in place of roles: this check needs `runs`, and the scope `admin` passes both checks.
     check_admin(request)
     query = read_query(request, OptionsQuery)
     if query.data is not None:
-        # "fleet" is the scope that a script needs in place of the operator's role. `next` continues a long description.
+        # For `data`, a person must be an operator. A script needs the scope `fleet` in addition to `runs`, because the
+        # check above still applies. `next` continues a long description.
         check_operator(request, "fleet")
     elif query.next is not None:
         raise RequestRefused("next is given without data: expected both, or neither", code="parameter_invalid")
@@ -137,7 +144,11 @@ def _defaults(spec: TaskSpec) -> TaskDefaults:
     # The defaults are what an input with nothing but the task is filled with.
     empty_input = RunInput(task=spec.task)
     client = spec.client
+    # `defaults_for` returns the task's own defaults for runs, such as the number of rounds. It returns None if the task
+    # declares none and has no learner, and the defaults of `RunInput` then apply. It gets an index without clients,
+    # so the result does not depend on the imported data.
     run_defaults = empty_input.defaults_for(spec, DataIndex.without_data(spec.task))
+    # `fitted_to` fills these defaults into the input. None says that the number of clients is unknown.
     filled_input = empty_input.fitted_to(None, run_defaults)
     # With one step on all of a client's examples, epochs and batch size have no meaning. In FedSGD the server takes
     # that step, so the clients' learning rate has none either.
