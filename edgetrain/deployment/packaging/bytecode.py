@@ -31,7 +31,11 @@ DESCRIBE: Final = (
     "import sys; print(sys.implementation.name, '%d.%d.%d %s' % sys.version_info[:4]); print(sys.executable)"
 )
 #: The interpreter's arguments. `-I -S` keep the user's environment and installed packages out of the compilation.
-COMPILE: Final = ("-I", "-S", "-W", "ignore", "-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash")
+#: `no_debug_ranges` makes the bytecode smaller: a traceback still shows its lines, but marks no columns in them.
+COMPILE: Final = (
+    *("-I", "-S", "-W", "ignore", "-X", "no_debug_ranges"),
+    *("-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash"),
+)
 
 
 @dataclass(frozen=True)
