@@ -47,7 +47,7 @@ def has_podman_format() -> bool:
 
 
 def choose_build_outputs() -> list[str] | None:
-    """Return the values of the builder's option `--output`, or None for Podman with its variable set.
+    """Return the values of the builder's output option, or None for Podman with its variable set.
 
     Podman without its variable gets BuildKit's option on purpose, so that the build fails. Otherwise it would publish a
     useless image under the tag of the right one, and the CDK would never build that tag again.

@@ -34,7 +34,7 @@ ARCHITECTURES: Final = tuple(MACHINES)
 class Target:
     """The platform of a layer. `python` is a version such as "3.13".
 
-    `platforms` has the values for pip's `--platform`, the newest first. It is empty for this machine, whose tags pip
+    `platforms` has the platform tags for pip, the newest first. It is empty for this machine, whose tags pip
     knows.
     """
 

@@ -424,7 +424,7 @@ OPTIONS: Final = {
 def name_option(name: str) -> str:
     """Return the command's option for a keyword of Python, such as `--budget` for `budget_dollars`."""
     flags = OPTIONS[name].flags if name in OPTIONS else ()
-    # A switch is declared as `--x/--no-x`, and is named by the first part. `flag` turns `a_b` into `--a-b`.
+    # A switch is declared as `--x/--no-x`, and is named by the first part. `flag` turns a field into its option.
     return flags[0].partition("/")[0] if flags else flag(name)
 
 
