@@ -38,7 +38,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.datasets.one_client import ClientExamples
-from edgetrain.errors import ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
+from edgetrain.errors import DataInvalid, ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
@@ -161,7 +161,7 @@ class Turns:
             examples: the client's training and test examples.
             allowed: the owner's rules for this task.
             hides_failures: whether a failed or refused training gives an update of zeros with noise, not an error.
-                `UpdateLate` and `DataInvalid` are raised even then.
+                `UpdateLate` is raised even then.
             deadline: the time at which training has to stop.
             clock: returns the time that the deadline refers to.
             note: receives sentences that only the owner may read.
@@ -240,9 +240,9 @@ class Turns:
                 choices=choices,
                 note=note,
             )
-        except (UpdateRefused, StrategyInvalid, WorkRefused) as error:
-            # `UpdateLate` is a kind of `UpdateRefused`. `DataInvalid` is not, so it is never hidden. It mostly means
-            # that the round does not fit the task, but one example can cause it too, by an id that an embedding lacks.
+        except (UpdateRefused, StrategyInvalid, WorkRefused, DataInvalid) as error:
+            # A single example can cause `DataInvalid`, by an id that an embedding lacks. `UpdateLate` is a kind of
+            # `UpdateRefused`, and is not hidden, because no update can arrive in time any more.
             if not hides_failures or isinstance(error, UpdateLate):
                 raise
             # Sending nothing would tell the operator, without noise, that these examples cause the error.

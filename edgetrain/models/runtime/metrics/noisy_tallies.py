@@ -23,6 +23,7 @@ import numpy.typing as npt
 
 from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import TaskSpec
+from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.models.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
@@ -51,17 +52,11 @@ def noisy_tally_of(
 ) -> Tally:
     """Return the tally of a classifier with these `weights` on the examples `x`, whose class numbers are `labels`.
 
-    `noise` is the standard deviation of the noise on each of the two counts, and may be 0. An output that is not finite
-    counts as a wrong answer, and raises no error.
+    `noise` is the standard deviation of the noise on each of the two counts, and may be 0. An example that the model
+    cannot take, or whose output is not finite, counts as a wrong answer. An error would reveal it without noise.
     """
     spec = program.spec
-    right = 0
-    if len(x):
-        answers = program.infer(weights, x).reshape(len(x), -1)
-        with np.errstate(invalid="ignore"):
-            # `complete_logits` turns the single logit of a binary classifier into one for each class.
-            chosen = decide_classes(complete_logits(answers), spec.thresholds, are_logits=True)
-        right = int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
+    right = _count_right_answers(program, weights, x, labels) if len(x) else 0
     counts = np.array([right, len(x) - right])
     if noise:
         # Two numbers of noise, from position 0 of a new secret seed.
@@ -71,6 +66,29 @@ def noisy_tally_of(
     tally[ROWS] = -math.ceil(noise**2 * FRACTION) * UNIT
     # The accuracy's place in the tally gets the right answers. The wrong ones are the rest of `EXAMPLES`.
     return with_sum(spec, tally, find_noisy_metric(spec) or "", int(counts[0]))
+
+
+def _count_right_answers(
+    program: TrainingProgram,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: npt.NDArray[Any],
+    labels: npt.NDArray[Any],
+) -> int:
+    """Return how many of at least one example get their own class."""
+    try:
+        answers = program.infer(weights, x).reshape(len(x), -1)
+    except DataInvalid:
+        # One example, such as one with an id that an embedding lacks, fails its whole batch. Halving finds it.
+        if len(x) > 1:
+            halves = (slice(len(x) // 2), slice(len(x) // 2, None))
+            return sum(_count_right_answers(program, weights, x[half], labels[half]) for half in halves)
+        # If zeros fail too, the fault is in the weights or the task. It says nothing about the examples, and is raised.
+        program.infer(weights, np.zeros_like(x))
+        return 0
+    with np.errstate(invalid="ignore"):
+        # `complete_logits` turns the single logit of a binary classifier into one for each class.
+        chosen = decide_classes(complete_logits(answers), program.spec.thresholds, are_logits=True)
+    return int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
 
 
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:

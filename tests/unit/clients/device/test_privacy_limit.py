@@ -13,7 +13,7 @@ from edgetrain.clients.device.training import Trainer
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import ClientPrivacy, ClientSettings, PrivacySettings, RunInput, Ticket, Uses
-from edgetrain.errors import ApiUnavailable
+from edgetrain.errors import ApiUnavailable, DataInvalid
 from edgetrain.federated import headers, weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.masking.seeds import encode_public_key
@@ -148,6 +148,16 @@ def test_a_failed_training_looks_like_any_other(client: Client, terms: dict[str,
     assert (done.state, len(releases(client))) == ("counted", 1)
     assert "zeros with noise, because the training failed" in done.notes[0]
     assert all(np.isfinite(part).all() and part.any() for part in weights.decode(client.cloud.counted[0]).values())
+
+
+def test_an_example_that_the_model_cannot_take_is_not_revealed(client: Client):
+    def refuse(_call: int) -> None:
+        raise DataInvalid("an id is out of range")
+
+    client.program.fault = refuse
+    done = limited(client).take_part(client.cloud.open_round(**OWN))
+    assert (done.state, len(releases(client))) == ("counted", 1)
+    assert done.notes[0] == "The update is zeros with noise, because the training failed: an id is out of range"
 
 
 def test_it_stops_at_the_limit(client: Client):

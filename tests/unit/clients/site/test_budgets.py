@@ -10,7 +10,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.cli.display import scores
 from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
-from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
+from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
 from edgetrain.models.runtime.metrics import noisy_tallies, tallies
@@ -224,6 +224,22 @@ def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None
     # Both bounds are six standard errors.
     assert np.mean(values) == pytest.approx(true, abs=6 * deviation / math.sqrt(150))
     assert np.std(values) == pytest.approx(deviation, rel=6 / math.sqrt(300))
+
+
+def test_an_example_that_the_model_cannot_take_counts_as_wrong_but_other_faults_are_raised() -> None:
+    class WithKnownIds(ToyProgram):
+        def infer(self, weights, x):
+            if not weights or (x == 999).any():
+                raise DataInvalid("it does not fit")
+            return super().infer(weights, x)
+
+    x, y = examples_of("north", 21)
+    x[[0, 13], 0] = 999
+    tally = noisy_tallies.noisy_tally_of(WithKnownIds(), WEIGHTS, x, y, 0)
+    right = np.delete((x.sum(1) > 0) == y, [0, 13]).sum()
+    assert noisy_tallies.noisy_accuracy_of(SPEC, tally).metrics == {"accuracy": pytest.approx(right / 21)}
+    with pytest.raises(DataInvalid, match="does not fit"):
+        noisy_tallies.noisy_tally_of(WithKnownIds(), {}, x, y, 0)
 
 
 def test_only_the_noisy_counts_depend_on_the_examples_and_an_earlier_deployment_rejects_them(monkeypatch) -> None:
