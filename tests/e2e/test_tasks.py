@@ -41,6 +41,21 @@ def take_step(tab: Page, action: str) -> None:
     tab.get_by_role("dialog").locator("[type=submit]").press("Enter")
 
 
+def roll_out_in_two_steps(tab: Page) -> None:
+    """Offer version 2 to half of the devices, on a small phone, and then to all."""
+    expect(find_step(tab)).to_have_text("Roll out version 2")
+    tab.set_viewport_size({"width": 390, "height": 600})
+    find_step(tab).click()
+    confirm = tab.get_by_role("dialog").locator("[type=submit]")
+    expect(confirm).to_be_in_viewport(ratio=1)
+    look_at("task-roll-out", tab)
+    confirm.click()
+    expect(find_answer(tab, "Needs a person")).to_contain_text("until it is extended or rolled back")
+    look_at("task-partly", tab)
+    take_step(tab, "Extend the roll-out")
+    expect(find_answer(tab, "On devices")).to_contain_text(re.compile("^Version 2.*Offered to all of them"))
+
+
 def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open, tmp_path: Path) -> None:
     task = f"pumps-{uuid.uuid4().hex[:4]}"
     file = tmp_path / "task.py"
@@ -55,6 +70,9 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
     look_at("task-new", tab)
     take_step(tab, "Add devices")
     lines = tab.get_by_role("dialog").locator("pre").first.inner_text()
+    expect(tab.get_by_role("dialog").locator("pre code")).to_have_count(2)
+    assert len(lines.splitlines()) == 2
+    look_at("task-code", tab)
     enrolment = shlex.split(lines.splitlines()[0])[1:]
     tab.keyboard.press("Escape")
 
@@ -69,23 +87,44 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
             "2 devices300 examples The data stay on the devices."
         )
         expect(find_step(tab)).to_have_attribute("href", f"#tasks/{task}/runs/new")
+        find_step(tab).click()
+        tab.get_by_text("More settings").click()
+        expect(tab.get_by_label("Seed", exact=True)).to_be_visible()
+        for needs_import in ("Patience", "Imported clients that test each model"):
+            expect(tab.get_by_label(needs_import)).to_be_disabled()
+            expect(tab.get_by_label(needs_import)).to_be_hidden()
+        tab.go_back()
 
         deployment.federate(task, rounds=2).wait()
         tab.reload()
-        take_step(tab, "Promote version 1")
-        accuracy = deployment.models.show(task, 1).metrics["accuracy"]
-        expect(find_answer(tab, "Live")).to_contain_text(f"Version 1Accuracy {100 * accuracy:.1f} %")
-        expect(find_step(tab)).to_be_focused()
         take_step(tab, "Roll out version 1")
+        accuracy = deployment.models.show(task, 1).metrics["accuracy"]
+        expect(find_answer(tab, "On devices")).to_contain_text(f"Version 1Accuracy {100 * accuracy:.1f} %")
+        expect(find_step(tab)).to_be_focused()
         expect(find_step(tab)).to_have_text("Set a schedule")
         assert [device.update() for device in devices] == [1, 1]
         fleet = tab.get_by_role("list", name="Devices by version and health")
         expect(fleet).to_have_text(re.compile(r"^Version 1 rolled out2 devices2 healthy"))
+        deployment.federate(task, rounds=2).wait()
+        tab.reload()
+        expect(find_answer(tab, "On devices")).to_have_text(re.compile(r"^Version 1\s*Offered to all of them"))
+        take_step(tab, "Compare version 2")
+        expect(tab.locator("#comparison")).to_contain_text("Both were measured on the devices", timeout=120_000)
+        look_at("task-compared", tab)
+        tab.keyboard.press("Escape")
+        roll_out_in_two_steps(tab)
+        accuracy = deployment.models.show(task, 2).metrics["accuracy"]
     expect(find_answer(tab, "Running")).to_contain_text("No run")
     expect(find_answer(tab, "Needs a person")).to_contain_text("Nothing")
     expect(tab.get_by_role("figure", name="Accuracy")).to_contain_text(f"{100 * accuracy:.1f} %")
     look_at("task", tab)
     take_step(tab, "Set a schedule")
+    expect(find_step(tab)).to_have_text("Show the devices")
+    deployment.models.promote(task, 1)
+    tab.reload()
+    take_step(tab, "Promote version 2")
+    expect(find_answer(tab, "Live")).to_contain_text(f"Version 2Accuracy {100 * accuracy:.1f} %")
+    expect(find_step(tab)).to_be_focused()
     expect(find_step(tab)).to_have_text("Try the model")
     expect(find_answer(tab, "Running")).to_contain_text("The next attempt is on")
     shell.run("schedule", task, "--remove")

@@ -83,7 +83,7 @@ test.each([
 test.each<[Partial<Rollout>, string[], string]>([
   [
     {},
-    ["live", "rolled out", "rolled out"],
+    ["live", "on the other devices", "rolled out to 10\u00a0%"],
     "version 3: offered to 10\u00a0% of the devices (20 at the roll-out), and the others get version 2",
   ],
   [

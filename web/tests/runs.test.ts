@@ -340,9 +340,21 @@ test("a run's figures", async () => {
     ["rounds", "1 of 3", "running"],
     ["epsilon", "none", "no differential privacy"],
     ["updates accepted", "9", "1 refused"],
-    ["time", "2.5\u00a0s", "of 1 round"],
+    ["time", "2.5\u00a0s", "so far"],
     ["cost", "$0.012", "on AWS, by list prices"],
   ]);
+});
+
+test.each([
+  ["RUNNING", ["so far", "so far, on AWS"]],
+  ["SUCCEEDED", ["of 1 round", "of 1 round, on AWS"]],
+])("sums that lag behind a run count their rounds only when it has ended: %s", async (status, notes) => {
+  const { run, rounds } = await progressWith({ status, rounds_done: 3 });
+  expect(
+    runFigures(run, rounds, DETAILS)
+      .slice(-2)
+      .map(([, , note]) => note),
+  ).toEqual(notes);
 });
 
 test("a private run shows its epsilon, and no figure that its privacy hides", async () => {

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import * as responses from "../src/console/responses";
 import type { Live } from "../src/console/runs/runs";
+import { usesImport } from "../src/console/runs/usual_fields";
 import { adviseOn, warnOfFewDevices } from "../src/console/runs/words";
 import { countFleet, traceQuality } from "../src/console/tasks/charts";
 import { chooseStep, type Situation } from "../src/console/tasks/next_step";
@@ -93,7 +94,16 @@ test.each<[string, Partial<TaskState>]>([
   ["Follow the run", { runs: [makeRun("RUNNING")], model: makeModel(1, null) }],
   ["Follow the training", { training: responses.TrainingEntry(TRAINING, "training") }],
   ["Look at the problem", { runs: [makeRun("FAILED")] }],
-  ["Promote version 1", { runs: [makeRun("SUCCEEDED"), makeRun("FAILED")], model: makeModel(1, null) }],
+  ["Roll out version 1", { runs: [makeRun("SUCCEEDED"), makeRun("FAILED")], model: makeModel(1, null) }],
+  ["Promote version 1", { model: makeModel(1, null), plan: makePlan(3, 20) }],
+  ["Promote version 1", { model: makeModel(1, null), devices: [] }],
+  ["Roll out version 2", { model: makeModel(2, null, offer(1)), plan: makePlan(3, 20) }],
+  ["Extend the roll-out", { model: makeModel(2, null, offer(2, { percent: 34 })) }],
+  ["Extend the roll-out", { model: makeModel(2, 1, offer(2, { percent: 34 })) }],
+  ["Promote version 2", { model: makeModel(2, 1, offer(2)) }],
+  ["Start another run", { model: makeModel(2, null, { ...offer(1), rolled_back: 2 }) }],
+  ["Set a schedule", { model: makeModel(2, null, offer(2)) }],
+  ["Show the devices", { model: makeModel(2, null, offer(2)), schedules: [makeSchedule(false)] }],
   ["Start another run", { model: makeModel(1, null, {}, "It is poor.") }],
   ["Roll out version 2", { model: makeModel(2, 2, offer(1)) }],
   ["Extend the roll-out", { model: makeModel(2, 2, offer(2, { percent: 10 })) }],
@@ -114,6 +124,23 @@ test("a worse version is not proposed", () => {
   const model = makeModel(2, 1, offer(1));
   expect(findAction({ model })).toBe("Promote version 2");
   expect(findAction({ model }, { comparison: worse })).toBe("Start another run");
+});
+
+test("a fleet compares a version with the one on its devices, once, before it rolls it out", () => {
+  const model = makeModel(2, null, offer(1));
+  const findAfter = (found: object, compared: number | null = null) => {
+    const comparison = responses.Comparison({ version: 2, other_version: 1, summary: "So.", ...found }, "comparison");
+    return findAction({ model }, { comparison, compared });
+  };
+  expect([findAfter({}), findAfter({ is_worse: true })]).toEqual(["Compare version 2", "Compare version 2"]);
+  expect([findAfter({ is_same_data: true }), findAfter({}, 2)]).toEqual(["Roll out version 2", "Roll out version 2"]);
+  expect(findAfter({ is_same_data: true, is_worse: true })).toBe("Start another run");
+  expect(findAction({ model }, { canRollOut: false })).toBe("Promote version 2");
+});
+
+test("patience and testing clients need an import that the service can use", () => {
+  const plans = [makePlan(3), makePlan(3, 20), { ...makePlan(3, 20), has_trainer: true }];
+  expect(plans.map(usesImport)).toEqual([false, true, false]);
 });
 
 test("nobody is offered a step that the service would refuse", () => {

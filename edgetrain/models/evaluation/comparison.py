@@ -8,10 +8,11 @@ A *score* is a metric by which models can be ranked. A version's *verdict* says 
 The manifest's `lineage` records how the version was made. *Omissions* are examples that sites or devices have left out.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain.common.text.figures import format_apart, name_metric
+from edgetrain.common.text.figures import format_apart, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
@@ -20,7 +21,13 @@ from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
-from edgetrain.models.evaluation.verdicts import append_caveats, is_private, read_quality_of, verdict_on
+from edgetrain.models.evaluation.verdicts import (
+    append_caveats,
+    is_private,
+    read_published_result,
+    read_quality_of,
+    verdict_on,
+)
 
 Metrics = Mapping[str, float]
 #: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
@@ -87,9 +94,52 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
     # `TEST_PART` is set if only half of the test set was reported, because the other half chose the round.
     is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
+    chance = explain_published_chance(new, new.metrics, old.metrics)
     return compare_metrics(
-        new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data, caveats=caveats
+        new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data, caveats=caveats, chance=chance
     ).model_copy(update={"interface_change": change})
+
+
+def explain_chance(
+    version: int, metrics: Metrics, intervals: Mapping[str, tuple[float, float]], other_metrics: Metrics
+) -> str | None:
+    """Return a sentence if another version's score differs from this one's, but is within its confidence interval.
+
+    The sentence is only shown, and decides nothing.
+
+    Args:
+        version: the number of the version whose intervals are known.
+        metrics: its metrics.
+        intervals: the 95 % confidence intervals of some of these.
+        other_metrics: the metrics of the version with which it is compared.
+    """
+    metric = choose_shared_score(metrics, other_metrics)
+    if metric is None or metric not in intervals:
+        return None
+    low, high = intervals[metric]
+    other_value = other_metrics[metric]
+    if abs(metrics[metric] - other_value) <= ROUNDING or not low <= other_value <= high:
+        return None
+    ends = f"{format_metric(metric, low).removesuffix(' %')} to {format_metric(metric, high)}"
+    return f"The difference may be chance: version {version}'s {name_metric(metric)} is {ends} with 95 % confidence."
+
+
+def explain_published_chance(manifest: Manifest, metrics: Metrics, other_metrics: Metrics) -> str | None:
+    """Return the sentence of `explain_chance`, by the intervals with which a version was published.
+
+    Args:
+        manifest: the version.
+        metrics: its metrics in the comparison, which may have been measured later.
+        other_metrics: those of the version with which it is compared.
+    """
+    published = read_published_result(manifest)
+    # An interval says nothing about a result on other examples. The same ones give the same value, up to rounding.
+    intervals = {
+        name: interval
+        for name, interval in published.intervals.items()
+        if name in metrics and math.isclose(metrics[name], published.metrics.get(name, math.nan), rel_tol=1e-6)
+    }
+    return explain_chance(manifest.version, metrics, intervals, other_metrics)
 
 
 def list_unshared_caveats(first: Verdict | None, second: Verdict | None) -> list[str]:
@@ -107,6 +157,7 @@ def compare_metrics(
     is_same_data: bool,
     remedy: str = REMEDY,
     caveats: Sequence[str] = (),
+    chance: str | None = None,
 ) -> Comparison:
     """Compare a version with another one by the first score that both have; by the loss if they share no other.
 
@@ -118,6 +169,7 @@ def compare_metrics(
         is_same_data: whether both are known to have been measured on the same examples.
         remedy: ends the sentence which says that the examples may differ.
         caveats: sentences that are added to the summary.
+        chance: the sentence of `explain_chance`, if chance may explain the difference.
     """
     metric = choose_shared_score(metrics, other_metrics)
     if metric is None:
@@ -140,11 +192,14 @@ def compare_metrics(
     else:
         relation = "as good as"
     scores = f"{relation} version {other}: its {name_metric(metric)} is {shown}, compared with {other_shown}"
-    summary = f"Version {version} is {scores} on the same test examples."
+    verb = "is" if chance is None else "seems"
+    summary = f"Version {version} {verb} {scores} on the same test examples."
     if not is_same_data:
         summary = f"Version {version} seems {scores}. They may have been measured on different examples{remedy}."
     if (why := explain_score(metric, [name for name in metrics if name in other_metrics])) is not None:
         summary = f"{summary} {why}"
+    if chance is not None:
+        caveats = [chance, *caveats]
     return Comparison(
         version=version,
         other_version=other,

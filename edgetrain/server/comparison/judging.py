@@ -17,6 +17,7 @@ from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.contracts.yardsticks import ReleaseTerms
+from edgetrain.models.evaluation.comparison import explain_chance
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -67,11 +68,14 @@ def judge_pair(
         is_change_accepted=is_change_accepted,
         track_record=track_record,
     )
-    # Later promotions and roll-outs show stored results as facts, so those that may be chance are not stored.
+    # Later promotions and roll-outs show stored results as facts, so those that the gate cannot judge are not stored.
     if pair.live_version is not None and "inconclusive" not in decision.reasons:
         # Both versions' metrics, by version number.
         both = {pair.new.version: results.new.metrics, pair.live_version: results.live.metrics}
         sentences = tuple(f"{caveat.removesuffix('.')}." for caveat in caveats)
+        intervals = {} if results.new.assessment is None else results.new.assessment.intervals
+        if chance := explain_chance(pair.new.version, results.new.metrics, intervals, results.live.metrics):
+            sentences = (chance, *sentences)
         record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences))
     return decision
 

@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.verdicts import Comparison, MeasuredPair
 from edgetrain.errors import ObjectNotFound
-from edgetrain.models.evaluation.comparison import compare_metrics, compare_versions
+from edgetrain.models.evaluation.comparison import compare_metrics, compare_versions, explain_published_chance
 from edgetrain.models.evaluation.threshold_changes import add_threshold_change
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.storage.base import ObjectStore, parse_record
@@ -33,5 +33,10 @@ def read_comparison(get: Callable[[str], bytes], new: Manifest, old: Manifest) -
         return add_threshold_change(compare_versions(new, old, change), new, old)
     of_new = pair.metrics[new.version]
     of_old = pair.metrics[old.version]
-    found = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=pair.caveats)
+    # A stored caveat about chance is about the later version, too. If both sentences are the same, one is shown.
+    later, earlier = (new, old) if new.version > old.version else (old, new)
+    chance = explain_published_chance(later, pair.metrics[later.version], pair.metrics[earlier.version])
+    found = compare_metrics(
+        new.version, of_new, old.version, of_old, is_same_data=True, caveats=pair.caveats, chance=chance
+    )
     return add_threshold_change(found.model_copy(update={"interface_change": change}), new, old)

@@ -40,7 +40,7 @@ def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_s
         raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
     raise InvalidRunInput(
         f"patience: there are no examples to judge the rounds on: {lack}. Expected a test set of at least "
-        f"{MIN_DIVIDED_EXAMPLES} examples, or no --patience"
+        f"{MIN_DIVIDED_EXAMPLES} examples, or no patience"
     )
 
 
@@ -56,14 +56,14 @@ def check_task_for_patience(
     if learner is not None and learner.name == Linear.name:
         raise InvalidRunInput("patience: expected none, because the learner linear has its result after one round")
     if is_measured_by_clients:
-        raise InvalidRunInput(f"patience: expected none, because {ONLY_CLIENTS_MEASURE}; --target can stop such a run")
+        raise InvalidRunInput(f"patience: expected none, because {ONLY_CLIENTS_MEASURE}; a target can stop such a run")
 
 
 def refuse_choice_for_own_models(wanted: RunInput) -> None:
     """Raise `InvalidRunInput` if a personalised run would publish another round than its last."""
     why = "clients keep their own models only of the last round"
     if wanted.patience is not None:
-        raise InvalidRunInput(f"patience: expected none, because {why}; --target can stop such a run")
+        raise InvalidRunInput(f"patience: expected none, because {why}; a target can stop such a run")
     if wanted.keep == "best":
         raise InvalidRunInput(f"keep is 'best': expected last, because {why}")
 
@@ -98,7 +98,7 @@ def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated
         return None
     if index.test_examples:
         return f"the test set has {index.test_examples} examples, and dividing it takes {MIN_DIVIDED_EXAMPLES}"
-    return "no test set was imported, and sites and devices report only on their own"
+    return "no test set was imported, and the tests of sites and devices are only reported, and choose no round"
 
 
 def may_keep_best(run: RunRecord, index: DataIndex, spec: TaskSpec) -> bool:

@@ -40,6 +40,7 @@ export function ask<T>(
       }
       problem.textContent = messageFor(failureOf(error)).text;
       problem.hidden = false;
+      problem.scrollIntoView({ block: "nearest" });
       return null;
     }
   };

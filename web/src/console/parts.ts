@@ -142,13 +142,12 @@ export function nameField(required: boolean): HTMLInputElement {
   return checkOnInput(made, () => (made.validity.patternMismatch ? NAME_RULE : ""));
 }
 
-/** Show a command, with a button that copies it. */
-export function command(text: string): HTMLElement {
-  const shown = make(
-    "pre",
-    {},
-    ...text.split(/(--[a-z-]+)/).map((part, at) => (at % 2 === 0 ? part : make("span", {}, part))),
-  );
+/** Show one command or several, with a button that copies them all. */
+export function command(...commands: readonly string[]): HTMLElement {
+  const draw = (one: string) =>
+    make("code", {}, ...one.split(/(--[a-z-]+)/).map((part, at) => (at % 2 === 0 ? part : make("span", {}, part))));
+  const shown = make("pre", {}, ...commands.map(draw));
+  const text = commands.join("\n");
   const copy = make("button", { type: "button" }, "Copy");
   copy.addEventListener("click", () => {
     getSelection()?.selectAllChildren(shown);

@@ -132,6 +132,26 @@ def test_versions_are_compared_by_their_first_metric(metric, new, old, words):
 
 
 @pytest.mark.parametrize(
+    ("other", "words", "may_be_chance"),
+    [
+        (0.922, "seems better", True),
+        (0.93, "seems worse", True),
+        (0.926, "is as good", False),
+        (0.91, "is better", False),
+        (0.94, "is worse", False),
+    ],
+)
+def test_a_difference_within_the_confidence_interval_may_be_chance(other, words, may_be_chance):
+    found = Assessment(metric="accuracy", examples=2206, intervals={"accuracy": (0.914, 0.936)})
+    comparison = compare_versions(
+        version(2, {"accuracy": 0.926}, **found.to_lineage()), version(1, {"accuracy": other})
+    )
+    doubt = "The difference may be chance: version 2's accuracy is 91.4 to 93.6 % with 95 % confidence."
+    assert comparison.summary.startswith(f"Version 2 {words}")
+    assert (doubt in comparison.summary, comparison.is_worse) == (may_be_chance, "worse" in words)
+
+
+@pytest.mark.parametrize(
     "lineage",
     [
         {"dataset_id": "d2"},

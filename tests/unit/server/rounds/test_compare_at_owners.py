@@ -1,12 +1,14 @@
 """A run with `promote` and no import. Its evaluations pass the real StartRun, and then end as a test says."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from edgetrain import keys
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import PromoteResultRequest
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.server.rounds import promote_result as step
@@ -76,6 +78,20 @@ def test_later_roll_outs_show_that_comparison_in_both_directions(cloud):
     )
     back = read_comparison(cloud.models.get, first, second)
     assert (back.value, back.other_value, back.is_same_data, back.is_worse) == (0.8, 0.7, True, False)
+
+
+@pytest.mark.parametrize(("published", "verb"), [(0.81, "seems"), (0.83, "is")])
+def test_a_lead_that_may_be_chance_is_called_so_once_and_still_goes_live(cloud, monkeypatch, published, verb):
+    found = Assessment(metric="accuracy", examples=100, intervals={"accuracy": (0.72, 0.87)})
+    monkeypatch.setattr(cloud, "report", partial(cloud.report, assessment=found))
+    train(cloud, **DEVICES)
+    promote(cloud, 0.81, 0.8)
+    first, second = (read_manifest(cloud.models, "toy", version) for version in (1, 2))
+    second = second.model_copy(update={"metrics": {"accuracy": published}, "lineage": found.to_lineage()})
+    summary = read_comparison(cloud.models.get, second, first).summary
+    assert summary.startswith(f"Version 2 {verb} better than version 1")
+    assert (summary.count("The difference may be chance"), cloud.served) == (1, 2)
+    assert read_comparison(cloud.models.get, first, second).summary.count("may be chance") == 1
 
 
 def test_a_winner_far_below_the_figure_of_the_rolled_out_version_needs_a_person(cloud):

@@ -124,7 +124,7 @@ def test_patience_is_refused_if_nothing_can_judge_it(federation):
     key = keys.dataset_index("toy", "d1")
     index = read_record(federation.stores.data, key, DataIndex).model_copy(update={"test_examples": 19})
     federation.stores.data.put(key, index.model_dump_json().encode())
-    with pytest.raises(InvalidRunInput, match=r"patience: there are no examples.*has 19.*or no --patience"):
+    with pytest.raises(InvalidRunInput, match=r"patience: there are no examples.*has 19.*or no patience$"):
         federation.start(patience=2)
     assert federation.runs.find(keys.run_record(RUN)) is None
 

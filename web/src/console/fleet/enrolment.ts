@@ -67,7 +67,7 @@ async function showCode(
       input: input.value.trim() || USUAL_FOLDERS.input,
       home: home.value,
     };
-    fill(lines, command(listDeviceCommands(enrolment, task, folders).join("\n")));
+    fill(lines, command(...listDeviceCommands(enrolment, task, folders)));
   };
   const folders = make(
     "div",
@@ -81,7 +81,11 @@ async function showCode(
   const arrivals = statusLine("arrivals");
   const content = [
     folders,
-    make("p", {}, `Run this on ${uses === null ? "the" : "each"} device before ${deadline(enrolment.expires_at)}:`),
+    make(
+      "p",
+      {},
+      `Run ${task === null ? "this" : "these two commands"} on ${uses === null ? "the" : "each"} device before ${deadline(enrolment.expires_at)}:`,
+    ),
     lines,
     arrivals,
     hint(

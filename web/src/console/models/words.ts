@@ -5,7 +5,7 @@ import { counted } from "../../page/words";
 import { headingOf, keepNumbersWhole, measured, plain } from "../numbers";
 import type { Figure } from "../parts";
 import type { Model, Rollout, Version } from "./models";
-import { reachesNone } from "./shares";
+import { findOfferedVersion, reachesNone } from "./shares";
 
 /** Return a task's headline figures: its newest version, and the versions in use. */
 export function modelFigures({ newest, versions, endpoint, rollout }: Model): readonly Figure[] {
@@ -17,7 +17,7 @@ export function modelFigures({ newest, versions, endpoint, rollout }: Model): re
   if (rollout !== null) {
     all.push([
       "devices",
-      versionWords(rollout.state === "HALTED" || reachesNone(rollout) ? rollout.previous_version : rollout.version),
+      versionWords(findOfferedVersion(rollout)),
       (reachesNone(rollout) ? `version ${rollout.version} is ` : "") +
         rolloutWords(rollout) +
         stillServedWords(rollout, endpoint),
@@ -100,8 +100,19 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
   const onDevices =
     (rolling && rollout.version === version) ||
     (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
-  const use = rollout?.version === version && reachesNone(rollout) ? NO_DEVICE : "rolled out";
-  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? [use] : [])];
+  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? [describeReach(rollout, version)] : [])];
+}
+
+/** Say which devices get one of a roll-out's two versions. */
+function describeReach(rollout: Rollout, version: number): string {
+  const isNew = rollout.version === version;
+  if (reachesNone(rollout)) {
+    return isNew ? NO_DEVICE : "rolled out";
+  }
+  if (rollout.state === "ROLLING" && rollout.percent < 100) {
+    return isNew ? `rolled out to ${rollout.percent}\u00a0%` : "on the other devices";
+  }
+  return "rolled out";
 }
 
 /** Return the name and value of each metric, the main one first. Its value for new clients comes before it. */

@@ -7,7 +7,7 @@ import { field, hint, menu, nameField, tick, wholeNumber } from "../parts";
 import { Carried } from "./carried";
 import { type Choices, waits } from "./run_input";
 import type { Options, Task } from "./runs";
-import { chooseUsualFields, type UsualField } from "./usual_fields";
+import { chooseUsualFields, type UsualField, usesImport } from "./usual_fields";
 
 const USUAL_CLIENTS = 10;
 const USUAL_CLIP_NORM = 1;
@@ -122,7 +122,7 @@ export class RunForm {
       group(
         "Clients",
         ...[who, sites, imported, devices].flat(),
-        field("Clients that test each model", this.#testers, "They need their own test sets."),
+        field("Imported clients that test each model", this.#testers, "They need their own test sets."),
         field("Longest wait in seconds", this.#wait, "For the updates of each round."),
         tick("Give each client a personal model after the run", this.#personal),
       ),
@@ -157,6 +157,7 @@ export class RunForm {
   get choices(): Choices {
     const given = (input: HTMLInputElement) => (input.value === "" ? null : input.valueAsNumber);
     const hasLearner = this.#chosen.has_learner && !this.#getsDpSgd;
+    const hasImport = usesImport(this.#chosen);
     return {
       task: this.#task.value,
       name: this.#name.value,
@@ -165,7 +166,7 @@ export class RunForm {
       sites: this.#tickedSites,
       imported: this.#imported.valueAsNumber,
       devices: this.#devices.valueAsNumber,
-      testers: this.#testers.valueAsNumber,
+      testers: hasImport ? this.#testers.valueAsNumber : 0,
       waitSeconds: given(this.#wait),
       privacy: this.#offersPrivacy ? this.#privacy.value : "",
       epsilon: given(this.#epsilon),
@@ -175,7 +176,7 @@ export class RunForm {
       promote: this.#promote.checked,
       personal: this.#personal.checked && !this.#chosen.has_trainer,
       budget: given(this.#budget),
-      patience: given(this.#patience),
+      patience: hasImport ? given(this.#patience) : null,
       seed: given(this.#seed),
       client: Object.fromEntries(
         Object.entries(this.#client)
@@ -213,7 +214,10 @@ export class RunForm {
       use(this.#chosen.defaults.client.has(name), control);
     }
     use(this.#sites.querySelector("input") !== null, this.#who);
-    use(choices.sites === null, this.#imported, this.#devices, this.#testers);
+    use(choices.sites === null, this.#imported, this.#devices);
+    // Devices and sites test each model unasked, and their results choose no round.
+    use(choices.sites === null && usesImport(this.#chosen), this.#testers);
+    use(usesImport(this.#chosen), this.#patience);
     use(!choices.hasLearner, this.#strategy);
     use(!this.#chosen.has_trainer, this.#personal);
     use(this.#offersPrivacy, this.#privacy);

@@ -18,8 +18,14 @@ export function chooseUsualFields(task: Fitted): readonly UsualField[] {
   return [...clients, "rounds", task.has_learner ? "masked" : "privacy", "promote"];
 }
 
-function chooseClientFields({ clients, devices, sites, has_trainer: hasTrainer }: Fitted): readonly UsualField[] {
-  const hasImported = clients > 0 && !hasTrainer;
+/** Return whether the service can train and measure a task on imported data. It never runs a task's own trainer. */
+export function usesImport({ clients, has_trainer: hasTrainer }: Pick<Task, "clients" | "has_trainer">): boolean {
+  return clients > 0 && !hasTrainer;
+}
+
+function chooseClientFields(task: Fitted): readonly UsualField[] {
+  const { devices, sites } = task;
+  const hasImported = usesImport(task);
   if (sites.length > 0) {
     // The choice in "who" hides one of the two fields that follow it.
     return hasImported || devices > 0 ? ["who", "sites", hasImported ? "imported" : "devices"] : ["sites"];

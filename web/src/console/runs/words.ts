@@ -215,7 +215,7 @@ export function runFigures(run: Run, rounds: readonly Round[], details: Details 
         plain(total(rounds.map(({ updates }) => total(updates.values())))),
         `${refused === 0 ? "none" : plain(refused)} refused`,
       ],
-      ["time", timeSpan(total(rounds.map(({ seconds }) => seconds))), `of ${counted(rounds.length, "round")}`],
+      ["time", timeSpan(total(rounds.map(({ seconds }) => seconds))), describeCovered(run, rounds.length)],
     );
   }
   if (details !== null) {
@@ -224,11 +224,17 @@ export function runFigures(run: Run, rounds: readonly Round[], details: Details 
   return all;
 }
 
-function costFigure({ privacy, rounds_done: done }: Run, { cost }: Details): Figure {
+/** Say which rounds a sum covers. While a run continues, each sum lags behind it by another number of them. */
+function describeCovered({ status }: Run, rounds: number): string {
+  return status === "RUNNING" ? "so far" : `of ${counted(rounds, "round")}`;
+}
+
+function costFigure(run: Run, { cost }: Details): Figure {
+  const { privacy, rounds_done: done } = run;
   if (cost === null) {
     return ["cost", "private", "administrators see an estimate"];
   }
-  const note = cost.rounds < done ? `of ${counted(cost.rounds, "round")}, on AWS` : "on AWS, by list prices";
+  const note = cost.rounds < done ? `${describeCovered(run, cost.rounds)}, on AWS` : "on AWS, by list prices";
   return [privacy?.unit === "client" ? "estimated cost" : "cost", dollars(cost.dollars), note];
 }
 

@@ -4,13 +4,14 @@ import { linkTo, linkToTask } from "../../links";
 import { make } from "../../page/elements";
 import { counted } from "../../page/words";
 import type { Rights } from "../../signin/rights";
+import { awaitsExtension } from "../models/shares";
 import { linkToVersion } from "../models/words";
 import { ago, moment } from "../numbers";
 import { figures, link, type Tile } from "../parts";
 import { linkToRun, nameRun, nameTraining } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import { listProblems } from "./problems";
-import { findLastTraining, findLive, findNewest, findRunning, type TaskState } from "./state";
+import { findLastTraining, findLive, findNewest, findRolledOut, findRunning, type TaskState } from "./state";
 import { describeClients, describePlaces, describeResult } from "./words";
 
 /** `isComplete` is false if a part of the state could not be fetched. */
@@ -28,6 +29,10 @@ export function drawAnswers(state: TaskState, rights: Rights, isComplete: boolea
 function describeLive(state: TaskState): Tile {
   const live = findLive(state);
   const newest = findNewest(state);
+  const rolledOut = findRolledOut(state);
+  if (live === undefined && rolledOut !== null) {
+    return describeRolledOut(state, rolledOut);
+  }
   if (live === undefined) {
     return [
       "Live",
@@ -46,6 +51,19 @@ function describeLive(state: TaskState): Tile {
     isServed ? age : "No endpoint is deployed.",
   );
   return ["Live", name, note];
+}
+
+/** Describe the version on the devices of a task that has no live one. */
+function describeRolledOut({ task, model }: TaskState, version: number): Tile {
+  const summary = model?.summaries.find((one) => one.version === version);
+  const percent = model?.rollout?.version === version ? model.rollout.percent : 100;
+  const note = make(
+    "span",
+    {},
+    summary !== undefined && make("strong", {}, describeResult(summary.result)),
+    ` Offered to ${percent === 100 ? "all" : `${percent}\u00a0%`} of them. The API serves no version.`,
+  );
+  return ["On devices", link(linkToVersion(task, version), `Version ${version}`), note];
 }
 
 function describeData({ task, plan, devices }: TaskState, rights: Rights, isComplete: boolean): Tile {
@@ -107,6 +125,11 @@ function describeNeeds(state: TaskState, rights: Rights, isComplete: boolean): T
   }
   if (!isComplete) {
     return [title, "Unknown", ""];
+  }
+  const rollout = state.model?.rollout;
+  if (rollout && awaitsExtension(rollout)) {
+    const note = `Version ${rollout.version} stays at ${rollout.percent}\u00a0% until it is extended or rolled back.`;
+    return [title, link(linkToTask(state.task, "versions"), "A roll-out"), note];
   }
   const checked = rights.operates
     ? "No alarm, failed run, or unhealthy or missing device."

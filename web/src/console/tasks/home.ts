@@ -17,6 +17,7 @@ import {
   findLastTraining,
   findLive,
   findNewest,
+  findRolledOut,
   findRunning,
   hasClients,
   isBusy,
@@ -38,6 +39,7 @@ const TONES = {
   "not promoted": "odd",
   "ready to train": "plain",
   live: "good",
+  "rolled out": "good",
   "no clients": "plain",
   "no model": "plain",
 } as const satisfies Record<string, Tone>;
@@ -118,7 +120,8 @@ function describeCondition(state: TaskState): Condition {
     return "running";
   }
   if (model !== null) {
-    return findLive(state) === undefined ? "not promoted" : "live";
+    const withoutLive = findRolledOut(state) === null ? "not promoted" : "rolled out";
+    return findLive(state) === undefined ? withoutLive : "live";
   }
   if (plan === null) {
     return "no model";

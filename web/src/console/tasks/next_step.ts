@@ -9,7 +9,7 @@ import type { Comparison } from "../responses";
 import { nameRun, nameTraining } from "../runs/names";
 import { statusWords } from "../runs/words";
 import { listProblems } from "./problems";
-import { findLive, findNewest, findRunning, hasClients, type TaskState } from "./state";
+import { findLive, findNewest, findRolledOut, findRunning, hasClients, type TaskState } from "./state";
 import { describeClients } from "./words";
 
 export interface Step {
@@ -24,18 +24,33 @@ export interface Step {
 
 export type Change =
   | { readonly change: "promote" | "roll out"; readonly version: number }
+  | { readonly change: "compare"; readonly version: number; readonly beside: number }
   | { readonly change: "add devices" | "set a schedule" };
 
 export interface Situation {
   readonly state: TaskState;
   readonly rights: Rights;
   readonly canRollOut: boolean;
-  /** The newest version beside the live one, if they differ. */
+  /** The newest version beside the live one, or without that beside the one on the devices, if they differ. */
   readonly comparison: Comparison | null;
+  /** The version whose comparison the user has opened. Some cannot be measured, so that step is offered only once. */
+  readonly compared?: number | null;
 }
 
 /** In this order. Each returns null if it does not apply, or if the user may not take its step. */
-const RULES = [solveProblem, followRun, followTraining, followStages, promote, rollOut, addClients, train, automate];
+const RULES = [
+  solveProblem,
+  followRun,
+  followTraining,
+  followStages,
+  compare,
+  finishRollout,
+  promote,
+  rollOut,
+  addClients,
+  train,
+  automate,
+];
 
 export function chooseStep(situation: Situation): Step {
   for (const rule of RULES) {
@@ -104,7 +119,43 @@ function findObjection({ state: { model }, comparison }: Situation, version: num
   return model?.summaries.find((one) => one.version === version)?.warning ?? null;
 }
 
+/** Return true if a task's versions go to its devices and not to the API, so that it needs no promotion. */
+function servesOnlyDevices({ state, canRollOut }: Situation): boolean {
+  const { plan, devices } = state;
+  const hasOtherClients = plan !== null && plan.clients + plan.sites.length > 0;
+  const isFleet = findRolledOut(state) !== null || !hasOtherClients;
+  return canRollOut && devices.length > 0 && isFleet && findLive(state) === undefined;
+}
+
+function compare(situation: Situation): Step | null {
+  const { state, rights, comparison, compared } = situation;
+  if (!rights.operates || !servesOnlyDevices(situation) || comparison === null || comparison.is_same_data) {
+    return null;
+  }
+  const { version, other_version: beside } = comparison;
+  // Figures on different examples are no objection yet: this step finds out whether they hold.
+  const objection = findObjection({ ...situation, comparison: null }, version);
+  if (version === compared || version === state.model?.rollout?.version || objection !== null) {
+    return null;
+  }
+  return {
+    title: `Is version ${version} better than version ${beside}?`,
+    why: `The devices get version ${beside}. Measure both on the same examples before you replace it.`,
+    action: `Compare version ${version}`,
+    to: { change: "compare", version, beside },
+  };
+}
+
+/** A roll-out of the newest version that has begun comes before its promotion. */
+function finishRollout(situation: Situation): Step | null {
+  const { model } = situation.state;
+  return model?.rollout?.version === model?.newest ? offerToDevices(situation, model?.newest) : null;
+}
+
 function promote(situation: Situation): Step | null {
+  if (servesOnlyDevices(situation)) {
+    return null;
+  }
   const { state, rights, comparison } = situation;
   const version = state.model?.newest;
   const live = findLive(state);
@@ -120,18 +171,22 @@ function promote(situation: Situation): Step | null {
 }
 
 function rollOut(situation: Situation): Step | null {
+  const { state } = situation;
+  return offerToDevices(situation, servesOnlyDevices(situation) ? state.model?.newest : findLive(state)?.version);
+}
+
+/** Return the step that begins or extends a version's roll-out. */
+function offerToDevices(situation: Situation, version: number | undefined): Step | null {
   const { state, rights, canRollOut } = situation;
-  const live = findLive(state);
   if (
     !rights.operates ||
     !canRollOut ||
-    live === undefined ||
+    version === undefined ||
     state.devices.length === 0 ||
-    findObjection(situation, live.version)
+    findObjection(situation, version)
   ) {
     return null;
   }
-  const { version } = live;
   const rollout = state.model?.rollout ?? null;
   const to = { change: "roll out", version } as const;
   if (rollout === null || rollout.version < version) {
@@ -203,12 +258,21 @@ function automate({ state, rights }: Situation): Step | null {
   return { title: "Keep the model up to date", why, action: "Set a schedule", to: { change: "set a schedule" } };
 }
 
-function use({ state }: Situation): Step {
+function use({ state, rights }: Situation): Step {
   const { task, model } = state;
   const live = findLive(state);
   if (live !== undefined) {
     const why = "Give it an input here, or copy the request for your own program.";
     return { title: `Version ${live.version} is live`, why, action: "Try the model", to: linkToTask(task, "try") };
+  }
+  const rolledOut = findRolledOut(state);
+  if (rolledOut !== null) {
+    return {
+      title: `Version ${rolledOut} is rolled out`,
+      why: "Devices answer with it. It needs a promotion only if the API should answer with it, too.",
+      action: rights.operates ? "Show the devices" : "Show the version",
+      to: rights.operates ? linkToTask(task, "clients") : linkToVersion(task, rolledOut),
+    };
   }
   if (model !== null) {
     const why = "It answers requests when an operator has promoted a version.";

@@ -5,6 +5,7 @@ import { failureOf, messageFor } from "../../failures";
 import type { Rights } from "../../signin/rights";
 import { type Device, MAX_DEVICES } from "../fleet/fleet";
 import { type Model, Models } from "../models/models";
+import { findOfferedVersion } from "../models/shares";
 import { path, request } from "../readers";
 import {
   type Attention,
@@ -111,6 +112,11 @@ export function findLive({ model }: TaskState): VersionSummary | undefined {
 
 export function findNewest({ model }: TaskState): VersionSummary | undefined {
   return model?.summaries.find(({ version }) => version === model.newest);
+}
+
+/** Return the version that devices are offered: the previous one, if the roll-out is halted or reaches none. */
+export function findRolledOut({ model }: TaskState): number | null {
+  return model?.rollout ? findOfferedVersion(model.rollout) : null;
 }
 
 export function findRunning({ runs }: TaskState): Run | undefined {

@@ -5,9 +5,10 @@ import { make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { enrolDevices } from "../fleet/enrolment";
 import { Devices } from "../fleet/fleet";
+import { compareVersions } from "../models/comparing";
 import { Models, type Version } from "../models/models";
 import { askSchedule } from "../models/schedule_form";
-import { askPromotion, askRollout } from "../models/version_dialogs";
+import { askPromotion, askRollout, findVersionInUse } from "../models/version_dialogs";
 import { describeNewRollout, withWarning } from "../models/words";
 import { card, hint, link, statusLine, withCode } from "../parts";
 import type { Comparison } from "../responses";
@@ -36,6 +37,7 @@ class TaskView {
     charts: new Slot(),
   };
   #canRollOut = false;
+  #compared: number | null = null;
 
   constructor(
     private readonly screen: Screen,
@@ -66,7 +68,7 @@ class TaskView {
     }
     const [versions, comparison] = await Promise.all([this.#fetchVersions(state), this.#compareNewest(state)]);
     this.#canRollOut = canRollOut;
-    const step = chooseStep({ state, rights, canRollOut, comparison });
+    const step = chooseStep({ state, rights, canRollOut, comparison, compared: this.#compared });
     this.#slots.step.show(this.#drawStep(step));
     this.#slots.answers.show(drawAnswers(state, rights, gaps.length === 0));
     this.#slots.problems.show(drawProblems(listProblems(state).filter(({ words }) => words !== step.why)));
@@ -82,11 +84,10 @@ class TaskView {
   }
 
   async #compareNewest(state: TaskState): Promise<Comparison | null> {
-    const live = findLive(state)?.version;
-    const newest = state.model?.newest;
-    return live === undefined || newest === undefined || live === newest
+    const { model } = state;
+    return model === null || findLive(state)?.version === model.newest
       ? null
-      : this.#models.compare(this.task, newest, live);
+      : this.#models.compare(this.task, model.newest, findVersionInUse(model, model.newest));
   }
 
   #drawStep({ title, why, action, to }: Step): HTMLElement {
@@ -106,7 +107,10 @@ class TaskView {
 
   /** Open the dialog of a change, and then show the state that it has led to. */
   async #change(to: Change): Promise<void> {
-    if ("version" in to) {
+    if (to.change === "compare") {
+      await compareVersions(this.screen, this.#models, this.task, to.version, to.beside);
+      this.#compared = to.version;
+    } else if ("version" in to) {
       const version = await this.#models.version(this.task, to.version);
       if (version !== null) {
         await (to.change === "promote" ? this.#promote(version) : this.#rollOut(version));
