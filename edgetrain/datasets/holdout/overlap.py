@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, has_few_combinations, hash_rows
+from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, Rows, has_few_combinations, hash_rows
 
 #: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.
 MIN_CAVEAT_SHARE: Final = 0.01
@@ -42,7 +42,7 @@ def list_telling_keys(x: Array, examples: int) -> Keys:
     return keys[:0] if has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples) else keys
 
 
-def hash_examples(x: Array, y: Array) -> Keys:
+def hash_examples(x: Rows, y: Array) -> Keys:
     """Return an array [examples, 2] with the key of each example's input, and a key of its input and label together."""
     inputs = hash_rows(x)
     return np.stack([inputs, inputs + LABEL_FACTOR * hash_rows(y)], axis=1)
