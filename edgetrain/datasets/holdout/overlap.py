@@ -13,8 +13,8 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Array
-from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, Rows, has_few_combinations, hash_rows
+from edgetrain.common.array_types import Array, Rows
+from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, has_few_combinations, hash_rows
 
 #: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.
 MIN_CAVEAT_SHARE: Final = 0.01
