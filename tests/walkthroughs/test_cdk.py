@@ -9,6 +9,7 @@ from edgetrain.sdk.cloud.outputs import STACKS, Outputs
 from localcloud.ecr import REPOSITORY, REPOSITORY_URI
 from localcloud.place import ACCOUNT, REGION
 from localcloud.tests.helpers.empty_cloud import make_client
+from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import Player
 from tests.helpers.project import ROOT
 from tests.helpers.walkthroughs.deployer import CDK, Deployer
@@ -68,7 +69,8 @@ def _changed(deployer: Deployer) -> None:
     after = deployer.player()
     assert after.federation.outputs == before.federation.outputs
     assert _play(after, "changed") == "SUCCEEDED"
-    assert deployer.logged()
+    # As on AWS, log lines arrive a moment after the invocation.
+    eventually(deployer.logged, "the changed function's log line")
     assert before.document("as-it-was").status == "SUCCEEDED"
 
 
