@@ -3,7 +3,7 @@
 Each client clips its update with `privatize_update`, which `edgetrain.models.runtime.updates` calls. One of three
 parties then adds the noise:
 
-- The aggregator: `edgetrain.server.rounds.private_round` creates a `Noise`. That is one more *partial sum*, like the
+- The aggregator gets a `Noise` from `edgetrain.server.rounds.private_round`. That is one more *partial sum*, like the
   sum of a tile's updates, and `edgetrain.federated.next_model` adds it to the others.
 - With secure aggregation, the mask keeper adds the same noise (`edgetrain.federated.masking.keeper`).
 - With `where="client"` in the run's privacy settings, each client adds its own in `privatize_update`.
