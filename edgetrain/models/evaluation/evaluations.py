@@ -25,7 +25,7 @@ from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.models.evaluation.comparison import compare_metrics
+from edgetrain.models.evaluation.comparison import compare_metrics, explain_chance
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
@@ -189,6 +189,8 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
     # versions may then have been measured on different examples.
     has_own_test_set = first.has_own_test_set or second.has_own_test_set
     caveats = (*first.verdict.caveats, *second.verdict.caveats)
+    assessment = first.verdict.assessment
+    intervals = {} if assessment is None else assessment.intervals
     comparison = compare_metrics(
         first.version or 0,
         first.metrics,
@@ -197,5 +199,6 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
         is_same_data=is_counted_alike and first.measured_by == second.measured_by and not has_own_test_set,
         remedy="",
         caveats=caveats,
+        chance=explain_chance(first.version or 0, first.metrics, intervals, second.metrics),
     )
     return EvaluationDocument(**vars(first), other=second, comparison=comparison)

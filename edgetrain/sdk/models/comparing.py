@@ -13,7 +13,12 @@ from edgetrain.common.quiet import quiet
 from edgetrain.contracts import DataIndex, Manifest
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.models.evaluation.comparison import allows_change, compare_metrics, find_test_data
+from edgetrain.models.evaluation.comparison import (
+    allows_change,
+    compare_metrics,
+    explain_published_chance,
+    find_test_data,
+)
 from edgetrain.models.evaluation.threshold_changes import add_threshold_change
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
@@ -75,7 +80,11 @@ def compare_on_same_data(
     else:
         caveats += index.earlier_caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
-    comparison = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats)
+    # Only the owner's published intervals belong to this test set.
+    chance = explain_published_chance(owner, of_owner, of_other)
+    comparison = compare_metrics(
+        new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats, chance=chance
+    )
     return add_threshold_change(comparison.model_copy(update={"interface_change": change}), new, old)
 
 

@@ -188,6 +188,17 @@ def test_two_evaluations_by_different_devices_are_not_on_the_same_examples():
     assert not join_evaluations(first, second.model_copy(update={"measured_by": ("b",)})).comparison.is_same_data
 
 
+@pytest.mark.parametrize(("other_alarms", "words"), [(14, "seems better"), (200, "is better")])
+def test_two_evaluations_say_if_their_difference_may_be_chance(other_alarms, words):
+    first = describe_evaluation(PUMPS, 3, None, *assess(20, 12), examples=2000, tested_by="files")
+    second = describe_evaluation(PUMPS, 2, None, *assess(20, other_alarms), examples=2000, tested_by="files")
+    summary = join_evaluations(first, second).comparison.summary
+    # Wilson's interval for 1,960 of 2,000.
+    doubt = "The difference may be chance: version 3's accuracy is 97.3 to 98.5 % with 95 % confidence."
+    assert summary.startswith(f"Version 3 {words} than version 2")
+    assert (doubt in summary) == words.startswith("seems")
+
+
 def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live():
     metrics, found = assess(20, 0)
     assert "caveats" not in found.model_dump_json()
