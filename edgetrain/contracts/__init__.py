@@ -208,6 +208,7 @@ from edgetrain.contracts.strategies import StrategySettings as StrategySettings
 from edgetrain.contracts.tasks import INPUT_NAMES as INPUT_NAMES
 from edgetrain.contracts.tasks import LABEL_COLUMN as LABEL_COLUMN
 from edgetrain.contracts.tasks import SAMPLE_WEIGHT as SAMPLE_WEIGHT
+from edgetrain.contracts.tasks import SOURCES as SOURCES
 from edgetrain.contracts.tasks import TABLE_COLUMNS as TABLE_COLUMNS
 from edgetrain.contracts.tasks import X_RANGE as X_RANGE
 from edgetrain.contracts.tasks import ClassWeight as ClassWeight

@@ -57,6 +57,8 @@ MetricName = Annotated[str, AfterValidator(_check_metric_name)]
 
 #: Name of the weights of examples, in stored data and as a program's argument.
 SAMPLE_WEIGHT: Final = "sample_weight"
+#: Name of the keys of the examples' sources, in stored data and beside the labels of a test set.
+SOURCES: Final = "sources"
 #: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`),
 #: and the labels' column.
 TABLE_COLUMNS: Final = "table_columns"

@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.tasks.base import Task, columns_of
@@ -30,6 +31,7 @@ def make_parts(
     sides: Sides,
     persons: npt.NDArray[np.int64] | None = None,
     files: Array | None = None,
+    sources: Sources | None = None,
 ) -> Iterator[ClientPart]:
     """Check a client's examples, and yield its training part, and its test part if any example is held out.
 
@@ -40,8 +42,9 @@ def make_parts(
         examples: All of the client's examples.
         hold_out: The rule that chooses the test examples.
         sides: Applies that rule, and keeps examples of earlier imports on their side of the split.
-        persons: A number for each example that those of one person share. A person's examples stay on one side.
+        persons: A number for each example that those of one person share, if the owner names the persons.
         files: The path of each example's file.
+        sources: Each example's source, whose examples stay on one side. By default these are the persons.
 
     Raises:
         DataFileInvalid: the examples do not fit the task.
@@ -52,22 +55,20 @@ def make_parts(
     # `edgetrain tasks update` may have added columns to a table's task. Draws are computed from the inputs without
     # these, so that a new column moves no row to the other side.
     original_x = columns.drop_added(x) if columns and columns.added else None
-    tested = sides.choose_rows(hold_out, client, x, y, persons, original_x)
-    # `tested` is true for each test example. The second argument of `ClientPart` is `held_out`. Weights apply only to
-    # training, so the test part has none.
-    yield ClientPart(
-        client,
-        False,
-        x[~tested],
-        y[~tested],
-        sample_weight=take_rows(weights, ~tested),
-        persons=take_rows(persons, ~tested),
-        files=take_rows(files, ~tested),
-    )
-    if tested.any():
-        yield ClientPart(
-            client, True, x[tested], y[tested], persons=take_rows(persons, tested), files=take_rows(files, tested)
-        )
+    sources = persons if sources is None else sources
+    tested = sides.choose_rows(hold_out, client, x, y, sources, original_x)
+    for held_out, rows in ((False, ~tested), (True, tested)):
+        if not held_out or rows.any():
+            yield ClientPart(
+                client,
+                held_out,
+                x[rows],
+                y[rows],
+                sample_weight=take_rows(weights, rows),
+                persons=take_rows(persons, rows),
+                files=take_rows(files, rows),
+                sources=take_rows(sources, rows),
+            )
 
 
 def repeat_files(files: Sequence[tuple[Path | None, int]]) -> Array:

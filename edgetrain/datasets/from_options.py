@@ -300,7 +300,7 @@ def choose_hold_out(options: OptionFields, seed: int, task: Task | None = None) 
     # clients' data. Users state them for private runs, in which the choice of one client's test set must not depend on
     # another's examples. `is_apart` ensures that.
     is_apart = has_public_values(task) or any(name in options.given() for name in ("classes", "bounds", "categories"))
-    return replace(chosen, last=bool(options.test_last), is_apart=is_apart)
+    return replace(chosen, last=bool(options.test_last), sources=options.sources, is_apart=is_apart)
 
 
 def has_public_values(task: Task | None) -> bool:

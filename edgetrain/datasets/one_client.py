@@ -39,7 +39,7 @@ class ClientExamples:
         x: The training inputs.
         y: The training labels by name, and `sample_weight` if there are weights.
         test_x: The test inputs.
-        test_y: The test labels by name.
+        test_y: The test labels by name, with `sample_weight` and `sources` if the examples have these.
         notes: What was left out. They name files, lines and cells, so they are only for the owner.
         columns: The names of an example's numbers, if they are from tables and the task does not describe them.
         persons: A number for each training example, shared by those of one person if the owner names a `person_column`,
@@ -48,6 +48,7 @@ class ClientExamples:
         files: The path of each training example's file.
         test_files: The same for the test set.
         counts: What the reader used and left out. They are unknown after a trainer's `read`.
+        sources: Each training example's source, if they have any.
     """
 
     x: Inputs
@@ -61,6 +62,7 @@ class ClientExamples:
     files: Array | None = None
     test_files: Array | None = None
     counts: SourceCounts | None = None
+    sources: Array | None = None
 
     @property
     def people(self) -> int:
@@ -180,6 +182,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         training.files,
         None if test is None else test.files,
         source.count_omissions() or SourceCounts(used=len(x) + len(test_x)),
+        training.sources,
     )
 
 

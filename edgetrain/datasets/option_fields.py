@@ -77,6 +77,15 @@ class _FirstFields:
     test_last: Annotated[
         bool | None, Option(SPLIT, "--csv, --npz: for series, take each client's last examples as its test set.")
     ] = None
+    sources: Annotated[
+        str | None,
+        Option(
+            SPLIT,
+            "The column that says which rows belong together, such as a patient's, so that none of them trains if one "
+            "is tested; or `none` to test on single examples (default: ids, order and similar images are recognised).",
+            metavar="COLUMN|none",
+        ),
+    ] = None
     test_clients: Annotated[
         str | float | Sequence[str] | None,
         Option(

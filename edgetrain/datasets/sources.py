@@ -40,7 +40,7 @@ from edgetrain.tasks.examples import checked_examples as checked_examples
 
 #: The version of the readers. Increase it with every change after which a reader returns other examples for the same
 #: files, so that these are stored as a new data set.
-ENCODING: Final = 11
+ENCODING: Final = 12
 #: The most examples of a client for readers that set such a limit.
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MAX_EXAMPLES: Final = 10_000
@@ -74,9 +74,10 @@ class ClientPart:
         y: The labels [n, ...].
         pictures: The images from which the examples were made, if those are stored too.
         validation: Whether they are a detector's validation images, for neither training nor testing.
-        sample_weight: The weights of training examples, if they have any.
+        sample_weight: The weights of the examples, if they have any.
         persons: A number for each example that those of one person share, if the owner names the persons.
         files: The path of each example's file, at least if they were read for an owner.
+        sources: A key for each example that those of one source share, such as a patient's visits or a clip's frames.
     """
 
     client: str
@@ -88,6 +89,7 @@ class ClientPart:
     sample_weight: npt.NDArray[np.float32] | None = None
     persons: npt.NDArray[np.int64] | None = None
     files: npt.NDArray[Any] | None = None
+    sources: npt.NDArray[np.int64] | None = None
 
     @property
     def split(self) -> str:
@@ -184,7 +186,7 @@ class ClientSource(ABC):
                 raise UsageError(
                     "--test-clients cannot be used with data whose own splits define the test set: leave it out"
                 )
-            yield replace(part, held_out=True, sample_weight=None) if part.client in self.test_clients else part
+            yield replace(part, held_out=True) if part.client in self.test_clients else part
         # These notes are added last, because a reader replaces `notes` while it yields its parts.
         if tested := sorted(self.test_clients):
             self.notes = [*self.notes, f"Test clients, which do not train ({len(tested):,}): {listed(tested)}"]

@@ -19,7 +19,7 @@ def _put_first(first: tuple[str, ...], names: Iterable[str]) -> tuple[str, ...]:
 
 
 #: The options that choose the test set.
-TEST_OPTIONS: Final = ("test_share", "test_clients")
+TEST_OPTIONS: Final = ("test_share", "test_clients", "sources")
 #: The options that only some kinds of input have. Their readers get them as text, in `FolderOptions.input_options`.
 INPUT_OPTIONS: Final = ("window", "hop", "ahead", "rate", "time_column", "sensors", "labels_from")
 

@@ -14,10 +14,10 @@ in the order training, validation, `TEST`, `UNKNOWN`. All masks, keys and draws 
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
+from edgetrain.datasets.holdout.sources import Sources, draw_sources
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, HoldOut, ImportHoldOut
 from edgetrain.tasks.example_identity import Keys, Mask, RowIdentifier, hash_rows
 
@@ -61,7 +61,7 @@ class Sides:
         client: str,
         x: Array,
         y: Array,
-        persons: npt.NDArray[np.int64] | None = None,
+        sources: Sources | None = None,
         first_x: Array | None = None,
     ) -> Mask:
         """Return which of a client's examples are test examples.
@@ -71,12 +71,12 @@ class Sides:
             client: the client's id.
             x: the inputs.
             y: the labels.
-            persons: each row's person, if that is known. All rows of a person get the same side.
+            sources: each row's source, if the rows have any. All rows of a source get the same side.
             first_x: if the task has grown, the inputs as its first version encoded them. They decide the draws, so that
                 a new column moves no row.
         """
-        if not isinstance(hold_out, ImportHoldOut) or persons is not None:
-            return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
+        if not isinstance(hold_out, ImportHoldOut):
+            return hold_out.mark_tests(client, x if first_x is None else first_x, sources)
         # New identifiers forget the other clients' rows, which must not influence this one's.
         if hold_out.is_apart:
             self._identifier = RowIdentifier(client)
@@ -100,12 +100,19 @@ class Sides:
             if first_x is not None:
                 inputs = np.where(inputs == first.inputs[missed], first.keys[missed], inputs)
             earlier[missed] = self.known.find(inputs, owner=owner)["side"]
+        if first_x is not None:
+            earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
+        if sources is not None:
+            return self.choose_sources(hold_out, client, sources, earlier)
         if first_x is None:
             return self.choose(hold_out, client, rows.keys, rows.draw(x, hold_out.seed), earlier)
-        earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
         # Rows that are copies under the present columns all take the draw of the first of them.
         _, originals, copies = np.unique(rows.keys, return_index=True, return_inverse=True)
         return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
+
+    def choose_sources(self, hold_out: ImportHoldOut, client: str, sources: Sources, earlier: Array) -> Mask:
+        """Return which of a client's examples are test examples, given their sides in `earlier` imports."""
+        return self.choose(hold_out, client, sources.view(np.uint64), draw_sources(sources, hold_out.seed), earlier)
 
     def choose(self, hold_out: ImportHoldOut, client: str, keys: Keys, draws: Array, earlier: Array) -> Mask:
         """Return which of a client's examples are test examples.

@@ -49,6 +49,7 @@ class HoldOut:
             fifth of each client's examples.
         clients: the number of clients.
         last: whether each client's last examples are tested, and not random ones.
+        sources: the column that names the examples' sources, or `NO_SOURCES`. By default, readers look for them.
     """
 
     share: float = 0.1
@@ -56,6 +57,7 @@ class HoldOut:
     together: int = 0
     clients: int = 1
     last: bool = False
+    sources: str | None = None
 
     def __post_init__(self) -> None:
         if not 0 <= self.share < 1:

@@ -55,6 +55,7 @@ class ImportOptions(TypedDict, total=False):
     """The data options of `import_data`."""
 
     test_last: bool | None
+    sources: str | None
     dataset: str | None
     files: Path | str | None
     leaf: Path | str | None
@@ -91,6 +92,7 @@ class UpdateOptions(TypedDict, total=False):
     alpha: float | None
     test_share: float | None
     test_last: bool | None
+    sources: str | None
     test_clients: str | float | Sequence[str] | None
     dataset: str | None
     files: Path | str | None
@@ -130,6 +132,7 @@ class SimulateOptions(OtherRunOptions, total=False):
     """The further options of `simulate`, for the data and for the run."""
 
     test_last: bool | None
+    sources: str | None
     dataset: str | None
     files: Path | str | None
     leaf: Path | str | None

@@ -100,7 +100,7 @@ class _Import:
         key = key_of(self.task, self.dataset_id, part.client)
         digest = self._hash_if_stored(key, part) if key in self.existing else None
         if digest is None:
-            digest = store_examples(self.data, key, part.x, part.y, part.sample_weight).sha256
+            digest = store_examples(self.data, key, part.x, part.y, part.sample_weight, part.sources).sha256
         entry = ClientData(client=part.client, key=key, num_examples=len(part.y), sha256=digest)
         if part.held_out:
             self.client_tests[part.client] = entry
@@ -117,7 +117,7 @@ class _Import:
         if stored is None:
             return None
         digest = hashlib.sha256()
-        for piece in encode_in_pieces(part.x, part.y, part.sample_weight):
+        for piece in encode_in_pieces(part.x, part.y, part.sample_weight, part.sources):
             digest.update(piece)
         stored_digest = stored.sha256 or sha256_of(self.data.open(key, version_id=stored.version_id, size=stored.size))
         if stored_digest != digest.hexdigest():
@@ -273,7 +273,9 @@ def _store_dataset(
     for number, held_out in enumerate(_store_parts(state, source, check)):
         # If the source has a separate common test set, the clients' own test examples stay out of the sample.
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
-            (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
+            (validations if held_out.validation else tests).add(
+                held_out.client, held_out.x, held_out.y, held_out.sample_weight, held_out.sources
+            )
         if progress is not None:
             progress(number + 1, len(source))
     parts: tuple[tuple[str, Sized], ...] = (("training", state.clients), ("test", tests))
@@ -286,7 +288,7 @@ def _store_dataset(
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained[:, 0], source.recurring_inputs)
-        shared = count_shared_rows(trained[~is_recurring], *tests.arrays())
+        shared = count_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
         recurring_share = float(is_recurring.mean())
     notes, caveats = describe_shared(shared, len(tests))
     index = DataIndex(

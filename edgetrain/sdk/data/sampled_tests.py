@@ -2,7 +2,7 @@
 
 import heapq
 from bisect import bisect_right
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -39,16 +39,22 @@ class HeldOutSample:
         #: The number of added examples after each client.
         self._ends: list[int] = []
         self._names: list[str] = []
-        self._kept: list[Array] = []
+        self._kept: list[Array | None] = []
 
     def __len__(self) -> int:
         return len(self._heap)
 
-    def add(self, client: str, x: Rows, y: Array) -> None:
-        """Add one client's examples: `x` [n, ...], `y` [n, ...]. Reads only the selected rows of `x`."""
-        # `_kept` is [x, y] with room for the whole sample. The operating system allocates it only when it is written.
+    def add(
+        self, client: str, x: Rows, y: Array, sample_weight: Array | None = None, sources: Array | None = None
+    ) -> None:
+        """Add one client's examples: `x` [n, ...], `y` [n, ...]. Reads only the selected rows of `x`.
+
+        Either all clients have weights, or none, and likewise sources.
+        """
+        given = (x, y, sample_weight, sources)
+        # `_kept` has room for the whole sample. The operating system allocates it only when it is written.
         if not self._kept:
-            self._kept = [np.empty((self._most, *array.shape[1:]), array.dtype) for array in (x, y)]
+            self._kept = [None if one is None else np.empty((self._most, *one.shape[1:]), one.dtype) for one in given]
         draws = np.random.default_rng([self._seed, int.from_bytes(client.encode())]).random(len(y))
         if self._are_forecasts and not self._added:
             draws = _favour_latest(draws)
@@ -72,8 +78,9 @@ class HeldOutSample:
         for begin in range(0, len(new), AT_ONCE):
             rows = np.array(new[begin : begin + AT_ONCE])
             free = [places[row] for row in rows.tolist()]
-            self._kept[0][free] = x[rows]
-            self._kept[1][free] = y[rows]
+            for kept, array in zip(self._kept, given, strict=True):
+                if kept is not None and array is not None:
+                    kept[free] = array[rows]
 
     def list_clients(self) -> tuple[int, ...]:
         """Return the client of each row of `arrays`, numbered in the order in which they were added."""
@@ -84,18 +91,19 @@ class HeldOutSample:
         """Return the name of each row's client, or an empty tuple if all clients were added with an empty name."""
         return tuple(self._names[number] for number in self.list_clients()) if any(self._names) else ()
 
-    def arrays(self) -> tuple[Array, Array]:
-        """Return the sample, which is in random order unless it has forecasts."""
+    def arrays(self) -> tuple[Any, ...]:
+        """Return the sample's arrays, in the order of `add`. It is in random order unless it has forecasts."""
         if not self._kept:
             raise ValueError("the sample has no examples")
-        x, y = (array[: len(self)] for array in self._kept)
+        arrays = tuple(None if array is None else array[: len(self)] for array in self._kept)
         ranked = self._sort_kept()
         order = np.array([place for _, _, place in ranked], np.int64)
-        _reorder(x, order)
-        _reorder(y, order)
+        for array in arrays:
+            if array is not None:
+                _reorder(array, order)
         # The rows have moved, so the heap gets their new places. A sorted list is a valid heap.
         self._heap = sorted((draw, number, place) for place, (draw, number, _) in enumerate(ranked))
-        return x, y
+        return arrays
 
     def _sort_kept(self) -> list[tuple[float, int, int]]:
         """Return the heap's entries in the order of the sample's rows."""

@@ -19,7 +19,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
-from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared, hash_examples
 from edgetrain.datasets.owners import format_client_id
@@ -146,25 +146,29 @@ def _keep_sides(examples: Examples, known: KnownSides) -> Examples:
     return Examples(x[~tested], y[~tested], x[tested], y[tested]) if 0 < tested.sum() < len(y) else examples
 
 
-def encode_examples(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> bytes:
+def encode_examples(
+    x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None, sources: Rows | None = None
+) -> bytes:
     """Encode examples for DataBucket, as safetensors.
 
     `x` [n, ...] is float32, or uint8 for images. `y` [n, ...] is int32 or float32. The examples' weights, if they have
-    any, follow as float32.
+    any, follow as float32, and the keys of their sources as int64.
     """
-    return b"".join(encode_in_pieces(x, y, sample_weight))
+    return b"".join(encode_in_pieces(x, y, sample_weight, sources))
 
 
-def encode_in_pieces(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> Iterator[bytes]:
+def encode_in_pieces(
+    x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None, sources: Rows | None = None
+) -> Iterator[bytes]:
     """Yield the bytes of `encode_examples` in pieces, so that `x` does not need to fit in memory."""
     kinds = {
         X: "uint8" if x.dtype == np.uint8 else "float32",
         Y: "float32" if y.dtype.kind == "f" else "int32",
         SAMPLE_WEIGHT: "float32",
+        SOURCES: "int64",
     }
-    arrays: list[tuple[str, Rows]] = [(X, x), (Y, y)]
-    if sample_weight is not None:
-        arrays.append((SAMPLE_WEIGHT, sample_weight))
+    given: dict[str, Rows | None] = {X: x, Y: y, SAMPLE_WEIGHT: sample_weight, SOURCES: sources}
+    arrays = [(name, array) for name, array in given.items() if array is not None]
     yield _encode_header(tuple((name, tuple(array.shape), kinds[name]) for name, array in arrays))
     for name, array in arrays:
         kind = np.dtype(kinds[name]).newbyteorder("<")
@@ -201,10 +205,15 @@ def store(data: ObjectStore, key: str, body: bytes) -> None:
 
 
 def store_examples(
-    data: ObjectStore, key: str, x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None
+    data: ObjectStore,
+    key: str,
+    x: Rows,
+    y: npt.NDArray[Any],
+    sample_weight: Rows | None = None,
+    sources: Rows | None = None,
 ) -> StoredObject:
     """Encode and store examples in pieces, unless the object exists."""
-    pieces = encode_in_pieces(x, y, sample_weight)
+    pieces = encode_in_pieces(x, y, sample_weight, sources)
     return data.put_once(key, b"".join(pieces)).stored if is_small(x) else put_pieces(data, key, pieces)
 
 

@@ -140,7 +140,7 @@ def drawn(order, most=10, seed=0):
     for client in order:
         values = np.arange(50, dtype=np.float32)[:, None] + 100 * client
         sample.add(f"c{client}", values, values[:, 0].astype(np.int32))
-    x, y = sample.arrays()
+    x, y, *_ = sample.arrays()
     np.testing.assert_array_equal(x[:, 0], y)
     return y
 
@@ -215,5 +215,5 @@ def test_the_sample_has_the_examples_with_the_smallest_draws_of_many_clients():
         rows = np.arange(4 * number, 4 * number + 4)
         sample.add(name, rows[:, None], rows)
         drawn |= dict(zip(np.random.default_rng([3, int.from_bytes(name.encode())]).random(4), rows, strict=True))
-    x, y = sample.arrays()
+    x, y, *_ = sample.arrays()
     assert x[:, 0].tolist() == y.tolist() == [drawn[draw] for draw in sorted(drawn)[:50]]
