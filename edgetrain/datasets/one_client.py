@@ -18,7 +18,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import Words, worded
-from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, TABLE_COLUMNS, X_RANGE, TaskSpec
+from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, SOURCES, TABLE_COLUMNS, X_RANGE, TaskSpec
 from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.source_counts import SourceCounts
@@ -75,9 +75,11 @@ class ClientExamples:
         return len(self.test_x if self.test_persons is None else np.unique(self.test_persons))
 
     def split_off_test(self, held: npt.NDArray[np.bool_]) -> "ClientExamples":
-        """Return a copy whose test set is the training examples that the mask `held` marks, without their weights."""
+        """Return a copy whose test set is the training examples that the mask `held` marks."""
         y = {name: values[~held] for name, values in self.y.items()}
-        test_y = {name: self.y[name][held] for name in self.test_y}
+        test_y = {name: values[held] for name, values in self.y.items()}
+        if self.sources is not None:
+            test_y[SOURCES] = self.sources[held]
         persons = take_rows(self.persons, ~held)
         test_persons = take_rows(self.persons, held)
         return replace(
@@ -90,6 +92,7 @@ class ClientExamples:
             test_persons=test_persons,
             files=take_rows(self.files, ~held),
             test_files=take_rows(self.files, held),
+            sources=take_rows(self.sources, ~held),
         )
 
     def keep_recent_tests(self, count: int, min_people: int) -> "ClientExamples":
@@ -170,11 +173,12 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         notes.append(f"Validation images, which are neither trained nor tested on: {len(parts['validation'].y):,}")
     name = spec.y[0].name
     weights = {} if training.sample_weight is None else {SAMPLE_WEIGHT: training.sample_weight}
+    beside = {} if test is None else {SAMPLE_WEIGHT: test.sample_weight, SOURCES: test.sources}
     return ClientExamples(
         x,
         {name: _cast_labels(training.y), **weights},
         test_x,
-        {name: _cast_labels(test_y)},
+        {name: _cast_labels(test_y)} | {key: values for key, values in beside.items() if values is not None},
         tuple(notes),
         source.columns,
         training.persons,

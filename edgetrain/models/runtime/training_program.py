@@ -29,7 +29,7 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientSettings, TaskSpec
 from edgetrain.errors import DataInvalid, TrainingFailed
 from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
 from edgetrain.federated.scaling.scaler import Scaler
@@ -506,7 +506,7 @@ class TrainingProgram:
         """Return `y` in the program's order and dtype (labels are whole numbers on disk, and float32 in a program)."""
         self._check_x(x)
         names = [tensor.name for tensor in self.spec.y]
-        if not len(x) or y.keys() - {SAMPLE_WEIGHT} != set(names):
+        if not len(x) or y.keys() - {SAMPLE_WEIGHT, SOURCES} != set(names):
             raise DataInvalid(f"{len(x)} examples with {sorted(y)}: expected at least one, with {names}")
         for tensor in self.spec.y:
             labels = y[tensor.name]
