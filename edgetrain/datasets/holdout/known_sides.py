@@ -5,7 +5,8 @@ trained on. Examples are identified by their keys, which are 64-bit hashes of th
 collects and stores these sides, and `sides.py` applies them.
 
 *Copies* are examples with the same key, or images whose fingerprints (thumbnails) show the same photograph. The test
-*share* is the fraction of all examples that are in the test set.
+*share* is the fraction of all examples that are in the test set. A source (`sources.py`) is entered and found like an
+example, by its key as `uint64`. It has the lowest side of its examples, and is trained if any of them is.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,16 +24,20 @@ if TYPE_CHECKING:
 
 #: The order matters: of copies with different sides, the lowest counts, so no copy of a training example is tested.
 TRAINING, VALIDATION, TEST, UNKNOWN = range(4)
-#: An example's latest side, and whether a model has ever trained on it.
-ENTRY: Final = np.dtype([("key", "<u8"), ("side", "u1"), ("trained", "?")])
+#: An example's latest side, whether a model has ever trained on it, and its source, which may be the example itself.
+ENTRY: Final = np.dtype([("key", "<u8"), ("side", "u1"), ("trained", "?"), ("source", "<u8")])
 #: If the test set already has this fraction of the wanted share, `with_share` moves no further examples into it.
 ENOUGH: Final = 0.8
 
 
-def make_entries(keys: Keys, sides: Array | int, trained: Array | bool) -> Array:
-    """Return an `ENTRY` for each key."""
+def make_entries(keys: Keys, sides: Array | int, trained: Array | bool, sources: Keys | None = None) -> Array:
+    """Return an `ENTRY` for each key, followed by those of the examples' `sources`, which may repeat."""
+    if sources is not None:
+        entries = np.concatenate([make_entries(one, sides, trained) for one in (keys, sources)])
+        entries["source"][: len(keys)] = sources
+        return entries
     entries = np.empty(len(keys), ENTRY)
-    entries["key"] = keys
+    entries["key"] = entries["source"] = keys
     entries["side"] = sides
     entries["trained"] = trained
     return entries
@@ -49,7 +54,7 @@ class KnownSides:
     """An immutable look-up from examples to their earlier sides.
 
     Attributes:
-        entries: an `ENTRY` for each example, sorted by key.
+        entries: an `ENTRY` for each example and each source, sorted by key.
         fingerprints: the thumbnails of the examples that are images, by key.
         columns: the encodings that the task's tables had, as JSON. With them, rows are recognised after a change of
             columns.
@@ -83,7 +88,7 @@ class KnownSides:
         for row, fingerprint in enumerate(fingerprints if self.fingerprints else ()):
             index, images = self._images
             if len(copies := images[index.find(fingerprint)]):
-                entries[row] = keys[row], copies["side"].min(), copies["trained"].any()
+                entries[row] = keys[row], copies["side"].min(), copies["trained"].any(), copies["source"][0]
         return entries
 
     def merge(self, later: Self) -> Self:
@@ -97,22 +102,23 @@ class KnownSides:
     def with_share(self, had: float, wanted: float) -> Self:
         """Return the sides after moving as few examples as possible, so that the test set gets another share.
 
-        A test set that shrinks loses its trained examples first. `owned` becomes empty: it is for imports in which no
-        client may affect another, and `had` depends on all clients.
+        A source moves as a whole. A test set that shrinks loses its trained examples first. `owned` becomes
+        empty: it is for imports in which no client may affect another, and `had` depends on all clients.
 
         Args:
             had: the fraction of the examples that were test examples.
             wanted: the fraction that the user asks for.
         """
         entries = self.entries.copy()
-        # Each example gets a draw, a pseudo-random number from 0 to 1. The seed follows from `had`, so that successive
+        # Each source gets a draw, a pseudo-random number from 0 to 1. The seed follows from `had`, so that successive
         # changes of the share do not reuse the same draws.
-        draws = draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
+        draws = draw_by_content((key.tobytes() for key in entries["source"]), round(had * 1e9))
         if wanted < had:
             tested = np.flatnonzero(entries["side"] == TEST)
             # Draws are below 1, so adding the flag ranks all trained examples last.
-            ranked = tested[np.argsort((draws + entries["trained"])[tested])]
-            entries["side"][ranked[round(len(tested) * wanted / had) :]] = TRAINING
+            ranks = (draws + self.find(entries["source"])["trained"])[tested]
+            first_moved = np.append(np.sort(ranks), np.inf)[round(len(tested) * wanted / had)]
+            entries["side"][tested[ranks >= first_moved]] = TRAINING
         elif had < ENOUGH * wanted:
             # A share of 1 - had is not tested yet, and this fraction of it makes up the missing wanted - had.
             entries["side"][draws < (wanted - had) / (1 - had)] = TEST

@@ -24,9 +24,10 @@ from zipfile import BadZipFile
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
 from edgetrain.contracts.datasets import FORECASTS
-from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
+from edgetrain.datasets.holdout.known_sides import ENTRY, NOTHING_KNOWN, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.datasets.logs.forecast_source import TEST_SHARE
 from edgetrain.notes import Note, has_code
@@ -355,8 +356,14 @@ def _decode_record(body: bytes) -> SideHistory:
     with np.load(io.BytesIO(body), allow_pickle=False) as stored:
         columns, datasets, uses, unreadable = json.loads(stored["about"].tobytes())
         fingerprints = dict(zip(stored["images"].tolist(), map(bytes, stored["fingerprints"]), strict=True))
-        known = KnownSides(stored["entries"], fingerprints, tuple(columns), stored["owned"])
+        entries, owned = (_add_sources(stored[name]) for name in ("entries", "owned"))
+        known = KnownSides(entries, fingerprints, tuple(columns), owned)
     return SideHistory(known, tuple(datasets), tuple(uses), tuple(unreadable))
+
+
+def _add_sources(entries: Array) -> Array:
+    """Return stored entries as `ENTRY`. In those without sources, each example is its own."""
+    return entries if entries.dtype == ENTRY else make_entries(entries["key"], entries["side"], entries["trained"])
 
 
 def _write_record(data: ObjectStore, task: str, history: SideHistory) -> None:

@@ -12,7 +12,7 @@ from threading import Lock
 from typing import Any, Final
 
 from edgetrain import keys
-from edgetrain.contracts import FileEntry, PictureData
+from edgetrain.contracts import SOURCES, FileEntry, PictureData
 from edgetrain.datasets.sources import ClientPart, SourceImage
 from edgetrain.errors import DataFileInvalid, DataNotFound
 from edgetrain.inputs.images.decoding import JPEG, PNG, media_type
@@ -54,8 +54,10 @@ class StoredImages:
         images = PackedList()
         annotations = PackedList()
         names = set[str]()
-        for image in part.pictures:
+        for row, image in enumerate(part.pictures):
             entry = self._store_image(image)
+            if part.sources is not None:
+                entry[SOURCES] = int(part.sources[row])
             names.add(entry["file_name"])
             images.add(entry)
             for thing in image.objects:

@@ -14,7 +14,7 @@ import json
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 import safetensors.numpy
@@ -22,7 +22,7 @@ from safetensors import SafetensorError
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import ClientData, DataIndex, FileEntry
+from edgetrain.contracts import SOURCES, ClientData, DataIndex, FileEntry
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, VALIDATION, KnownSides, bind_keys, make_entries
@@ -37,9 +37,17 @@ from edgetrain.storage.base import ObjectStore, find_record, read_verified
 from edgetrain.tasks.example_identity import Keys, RowIdentifier, hash_rows
 
 DOWNLOADS: Final = 8
-#: A client's name, its examples' keys, the same for `KnownSides.owned`, their sides,
-#: and their fingerprints if they are photographs.
-Part = tuple[str, Keys, Keys, Array, list[bytes]]
+
+
+class Part(NamedTuple):
+    """A client's examples. `owned` are their keys for `KnownSides.owned`, and only photographs have fingerprints."""
+
+    client: str
+    keys: Keys
+    owned: Keys
+    sides: Array
+    fingerprints: list[bytes]
+    sources: Keys | None
 
 
 def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | None:
@@ -62,9 +70,11 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
     owned = [KnownSides().owned]
     fingerprints = dict[int, bytes]()
     try:
-        for _, example_keys, owned_keys, sides, thumbnails in _read_parts(data, index, known):
-            entries.append(make_entries(example_keys, sides, is_trained & (sides == TRAINING)))
-            owned.append(make_entries(owned_keys, sides, entries[-1]["trained"]))
+        for client, example_keys, owned_keys, sides, thumbnails, sources in _read_parts(data, index, known):
+            trained = is_trained & (sides == TRAINING)
+            entries.append(make_entries(example_keys, sides, trained, sources))
+            owned_sources = None if sources is None else bind_keys(sources, [client])
+            owned.append(make_entries(owned_keys, sides, trained, owned_sources))
             # `thumbnails` is empty unless the examples are photographs.
             fingerprints.update(zip(example_keys.tolist(), thumbnails, strict=False))
     except (ObjectNotFound, DataInvalid):
@@ -80,7 +90,7 @@ def store_sides(data: ObjectStore, index: DataIndex) -> None:
     """
     common = b""
     with suppress(ObjectNotFound, DataInvalid):
-        for client, example_keys, owned_keys, sides, thumbnails in _read_parts(data, index, KnownSides()):
+        for client, example_keys, owned_keys, sides, thumbnails, sources in _read_parts(data, index, KnownSides()):
             fingerprints = np.array([np.frombuffer(one, np.uint8) for one in thumbnails], np.uint8)
             tensors = {
                 "keys": example_keys,
@@ -88,6 +98,7 @@ def store_sides(data: ObjectStore, index: DataIndex) -> None:
                 "bound": owned_keys,
                 "sides": sides.astype(np.uint8),
                 "fingerprints": fingerprints,
+                **({} if sources is None else {SOURCES: sources}),
             }
             body = safetensors.numpy.save({name: np.ascontiguousarray(one) for name, one in tensors.items()})
             if client:
@@ -103,7 +114,7 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
     None: they cannot be counted.
     """
     if index.pictures is not None:
-        image_keys, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
+        image_keys, _, fingerprints, _ = _identify_images(data, index, index.pictures.test, known)
         return int(known.find(image_keys, fingerprints)["trained"].sum()), len(image_keys)
     x = _read_tensors(data, index.test)["x"]
     # Rows are recognised by their hashes, which prove nothing if different examples often have equal inputs.
@@ -146,7 +157,8 @@ def _read_stored_sides(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
                 tensors = safetensors.numpy.load(body)
             except SafetensorError as error:
                 raise DataInvalid(f"{key} is damaged") from error
-            yield client, tensors["keys"], tensors["bound"], tensors["sides"], [*map(bytes, tensors["fingerprints"])]
+            fingerprints = [*map(bytes, tensors["fingerprints"])]
+            yield Part(client, tensors["keys"], tensors["bound"], tensors["sides"], fingerprints, tensors.get(SOURCES))
 
 
 def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
@@ -167,41 +179,40 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
         parts = [_read_tensors(data, file) for file, _ in client_files]
         x, y = (np.concatenate([part[name] for part in parts]) for name in "xy")
         sides = np.repeat([side for _, side in client_files], [len(part["y"]) for part in parts])
+        sources = np.concatenate([part[SOURCES] for part in parts]).view(np.uint64) if SOURCES in parts[0] else None
         if index.source.get("kind") == IMAGE_FOLDERS:
-            yield (
-                client,
-                (image_keys := hash_rows(x)),
-                bind_keys(image_keys, [client]),
-                sides,
-                [*map(fingerprint_pixels, x)],
-            )
+            image_keys = hash_rows(x)
+            owned = bind_keys(image_keys, [client])
+            yield Part(client, image_keys, owned, sides, [*map(fingerprint_pixels, x)], sources)
         else:
             # For `owned`, a client's keys must not depend on other clients' examples, so the data set's size is
             # estimated from its own.
             apart = RowIdentifier(client).identify(x, y, len(x) * len(index.clients)).keys
-            yield client, identifier.identify(x, y, examples).keys, bind_keys(apart, [client]), sides, []
+            yield Part(client, identifier.identify(x, y, examples).keys, bind_keys(apart, [client]), sides, [], sources)
 
 
 def _read_images(data: ObjectStore, index: DataIndex, known: KnownSides) -> Iterator[Part]:
-    clients: dict[str, list[tuple[int, int, bytes | None]]] = {}
+    clients: dict[str, list[tuple[int, int, bytes | None, int | None]]] = {}
     for part, side in (("train", TRAINING), ("validation", VALIDATION), ("test", TEST)):
         # These files mix all clients' images, so they are not read after an erasure.
         if (file := getattr(index.pictures, part)) is not None and not index.erased:
-            image_keys, owners, fingerprints = _identify_images(data, index, file, known)
+            image_keys, owners, fingerprints, sources = _identify_images(data, index, file, known)
             for row, owner in enumerate(owners):
                 clients.setdefault(owner, []).append(
-                    (int(image_keys[row]), side, fingerprints[row] if fingerprints else None)
+                    (int(image_keys[row]), side, fingerprints[row] if fingerprints else None, sources[row])
                 )
     for client, images in clients.items():
-        numbers, sides, thumbnails = zip(*images, strict=True)
+        numbers, sides, thumbnails, of_images = zip(*images, strict=True)
         image_keys = np.array(numbers, np.uint64)
-        yield client, image_keys, bind_keys(image_keys, [client]), np.array(sides), [*filter(None, thumbnails)]
+        source_keys = None if None in of_images else np.array(of_images, np.int64).view(np.uint64)
+        owned = bind_keys(image_keys, [client])
+        yield Part(client, image_keys, owned, np.array(sides), [*filter(None, thumbnails)], source_keys)
 
 
 def _identify_images(
     data: ObjectStore, index: DataIndex, coco: FileEntry, known: KnownSides
-) -> tuple[Keys, list[str], list[bytes]]:
-    """Return the keys, clients and fingerprints of a COCO file's images, which are named by their SHA-256."""
+) -> tuple[Keys, list[str], list[bytes], list[int | None]]:
+    """Return the keys, clients, fingerprints and sources of a COCO file's images, which are named by their SHA-256."""
     images = json.loads(read_verified(data, coco.key, coco.sha256))["images"]
     # An import writes each image's client into the field `camera`.
     names, owners = ([str(image[field]) for image in images] for field in ("file_name", "camera"))
@@ -218,6 +229,7 @@ def _identify_images(
             np.array(image_keys, np.uint64),
             owners,
             [] if is_generated else [*pool.map(fingerprint, image_keys, names)],
+            [image.get(SOURCES) for image in images],
         )
 
 

@@ -18,6 +18,7 @@ from edgetrain.contracts import TABLE_COLUMNS, Manifest, TaskOrigin, TensorSpec
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.from_options import choose_source, with_test_clients
+from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import ClientPart
@@ -35,7 +36,7 @@ from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.current_task import read_index
 from edgetrain.storage.base import write_record
 from edgetrain.tasks.base import Examples
-from edgetrain.tasks.example_identity import hold_out_rows
+from edgetrain.tasks.example_identity import hash_rows, hold_out_rows
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC
@@ -79,6 +80,26 @@ def train(federation, index, version=1, **lineage):
     made = Manifest(task=index.task, version=version, created_at=str(version), files=(), metrics={}, lineage=lineage)
     write_record(federation.models, keys.model_file(index.task, version, keys.MANIFEST_FILE), made)
     return made
+
+
+class Visits(ArraySource):
+    """Five consecutive rows are one patient's, and are divided as if they were not."""
+
+    def __iter__(self):
+        return (replace(part, sources=part.x[:, 0].astype(np.int64) // 5) for part in super().__iter__())
+
+
+def test_a_source_is_remembered_with_its_lowest_side_and_moves_as_a_whole(federation):
+    train(federation, index := import_clients(federation, TASK, Visits(TASK, {"c": (X, Y)}, ImportHoldOut(0.8))))
+    patients = np.arange(301, dtype=np.uint64)
+    trained = np.isin(patients, np.array([*sides(federation, index)[0]]) // 5)
+    known = update_history(federation, TASK.name).known
+    for found in (known.find(patients), known.find(patients, owner="c")):
+        assert found["trained"].tolist() == trained.tolist()
+        assert found["side"].tolist() == [*np.where(trained, TRAINING, TEST)[:-1], UNKNOWN]
+    whole = np.repeat(~trained[:-1], 5)
+    moved = known.with_share(0.8, 0.1).find(hash_rows(X))["side"][whole].reshape(-1, 5)
+    assert {*map(tuple, moved)} == {(TRAINING,) * 5, (TEST,) * 5}
 
 
 def test_an_import_holds_out_what_a_site_does_in_any_order_and_for_any_clients(federation):
