@@ -22,7 +22,7 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
-from edgetrain.common.jackknife import compute_client_interval
+from edgetrain.common.intervals import estimate_score
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
 from edgetrain.models.detection.detections import Detection
@@ -90,8 +90,7 @@ def findings_in(
     findings = findings_of(
         counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50
     )
-    # The interval comes from scoring again with some clients left out, and ends at 1, the highest AP50.
-    interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if client_count > 1 else None
+    interval = estimate_score(score, np.array(clients), "share", max_groups=MAX_GROUPS)
     by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None
     return findings.model_copy(update={"clients": client_count or None, "interval": interval, "by_client": by_client})
 

@@ -25,7 +25,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
-from edgetrain.common.jackknife import Z, compute_client_interval
+from edgetrain.common.intervals import Interval, Z, compute_wilson_interval, estimate_score
 from edgetrain.contracts import SHORT_METRICS, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.contracts.assessment import (
     MAX_CONFUSED_CLASSES,
@@ -52,7 +52,6 @@ from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
 from edgetrain.models.runtime.metrics.trades import count_trades
 
-Interval = tuple[float, float]
 #: With fewer test examples, chance can explain that a class is never given.
 MIN_MISSED_EXAMPLES: Final = 3
 WORST_EXAMPLES: Final = 12
@@ -160,8 +159,9 @@ def assess_answers(
     # A single group cannot show how groups differ.
     scorers = _make_scorers(spec, labels[kept], answers[kept]) if np.ptp(groups) else {}
     for name, score in scorers.items():
-        # The last argument is the highest possible score: errors have none, and accuracies end at 1.
-        ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
+        ends = estimate_score(score, groups, "error" if spec.kind == "regression" else "share")
+        if ends is None:
+            continue
         # The result covers both this interval and the one over examples.
         low, high = assessment.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
@@ -359,14 +359,6 @@ def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Ass
     # The number with the largest error relative to its own deviation comes first. Constant ones come last.
     ranked = sorted(numbers.items(), key=lambda item: -item[1].rmse / (item[1].deviation or math.inf))
     return known.model_copy(update={"scores": scores, "baseline": baseline, "numbers": dict(ranked)})
-
-
-def compute_wilson_interval(share: float, examples: float) -> Interval:
-    """Return the 95 % confidence interval of a share of so many examples (E. B. Wilson, 1927)."""
-    pull = Z**2 / examples
-    centre = share + pull / 2
-    half = math.sqrt(pull * (share * (1 - share) + pull / 4))
-    return float(max(0, (centre - half) / (1 + pull))), float(min(1, (centre + half) / (1 + pull)))
 
 
 def _combine_intervals(shares: Array, examples: Array) -> Interval:

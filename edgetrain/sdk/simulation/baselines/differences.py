@@ -17,7 +17,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.jackknife import compute_margin
+from edgetrain.common.intervals import estimate_score
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, metrics_of
@@ -53,7 +53,8 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     examples = examples_of(tallies[:, 0].sum(0))
     lead = compute_lead(np.arange(len(pairs)))
     is_enough = len(pairs) > 1 and examples >= MIN_EXAMPLES
-    margin = compute_margin(compute_lead, np.arange(len(pairs))) if is_enough else math.nan
+    interval = estimate_score(compute_lead, np.arange(len(pairs)), "any") if is_enough else None
+    margin = math.nan if interval is None else interval[1] - lead
     # An error has the unit of the labels, so what is small depends on its size. An error rate is treated as a score.
     small = SMALL_ERROR * abs(run[name]) if metric.is_error and not metric.is_share else SMALL_SCORE
     row = Baseline(metrics=baseline, federated=run, examples=examples, outcome="unclear")

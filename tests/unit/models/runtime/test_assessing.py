@@ -7,10 +7,11 @@ from sklearn import metrics as sk
 from sklearn.dummy import DummyClassifier, DummyRegressor
 
 from edgetrain.common.client_results import rank_evaluations
+from edgetrain.common.intervals import compute_wilson_interval
 from edgetrain.contracts import ClientEvaluation, TensorSpec
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import findings_in
-from edgetrain.models.runtime.metrics.assessing import assess_answers, compute_wilson_interval, score_clients
+from edgetrain.models.runtime.metrics.assessing import assess_answers, score_clients
 from tests.helpers.fakes.programs import SPEC
 
 NAMES = ("usual", "rare", "never given", "absent")
