@@ -33,7 +33,7 @@ def make_parts(
     files: Array | None = None,
     sources: Sources | None = None,
 ) -> Iterator[ClientPart]:
-    """Check a client's examples, and yield its training part, and its test part if any example is held out.
+    """Check a client's examples, and yield its training and its test part, unless the other has all examples.
 
     Args:
         task: The task that the examples have to fit.
@@ -58,7 +58,7 @@ def make_parts(
     sources = persons if sources is None else sources
     tested = sides.choose_rows(hold_out, client, x, y, sources, original_x)
     for held_out, rows in ((False, ~tested), (True, tested)):
-        if not held_out or rows.any():
+        if rows.any() or not (held_out or len(rows)):
             yield ClientPart(
                 client,
                 held_out,

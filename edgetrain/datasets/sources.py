@@ -118,6 +118,8 @@ class ClientSource(ABC):
     earlier_columns: tuple[str, ...] = ()
     #: The sides that examples had in the task's earlier data, and that they keep.
     earlier_sides: KnownSides = NOTHING_KNOWN
+    #: Whether the test set is drawn anew, whichever sides the examples had.
+    starts_afresh: bool = False
     #: The other input settings that those data had, as `describe_encoding` gives them.
     earlier_settings: Sequence[Mapping[str, Any]] = ()
     #: Whether it has found its files' sides under all of these settings. Known once the parts were read.

@@ -44,6 +44,13 @@ def import_(
             show_default=False,
         ),
     ] = None,
+    afresh: Annotated[
+        bool,
+        typer.Option(
+            "--afresh",
+            help="Draw a new test set, whichever sides the examples had. Earlier versions may then not be comparable.",
+        ),
+    ] = False,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
@@ -53,7 +60,7 @@ def import_(
     After the import, any AWS client can start a run.
     With --csv or --images and a new task name, generates the task from the data and writes it to NAME.py.
     """
-    document = deployment.import_data(task, data=options, seed=seed, model=model)
+    document = deployment.import_data(task, data=options, seed=seed, model=model, afresh=afresh)
     if as_json:
         console.emit(document)
     else:

@@ -7,8 +7,8 @@ are so small that one side would stay empty.
 
 A *hold-out* has the settings of the test set: its `share`, its `seed`, and `last` to test each client's last examples.
 Its method `rows` chooses by position. With `is_apart`, no client's sides may depend on another client's examples, as
-differential privacy for whole clients requires. A *source* is the data that an import reads. Earlier sides are numbers,
-in the order training, validation, `TEST`, `UNKNOWN`. All masks, keys and draws have one item for each example.
+differential privacy for whole clients requires. Examples with a source go with it (`sources.py`). Earlier sides are
+numbers, in the order training, validation, `TEST`, `UNKNOWN`. All masks, keys and draws have one item for each example.
 """
 
 from typing import Final
@@ -17,7 +17,8 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
-from edgetrain.datasets.holdout.sources import Sources, draw_sources
+from edgetrain.datasets.holdout.source_sides import SourceSides
+from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, HoldOut, ImportHoldOut
 from edgetrain.tasks.example_identity import Keys, Mask, RowIdentifier, hash_rows
 
@@ -26,7 +27,7 @@ MIN_EXPECTED: Final = 10
 
 
 class Sides:
-    """The choices during one reading of a source, client by client.
+    """The choices during one reading of the data, client by client.
 
     With an `ImportHoldOut`, it considers earlier imports and other clients. Any other hold-out decides by itself.
     """
@@ -40,6 +41,7 @@ class Sides:
         # An identifier counts the rows that it has seen, so the `first_x` of `choose_rows` needs a separate one.
         self._first_identifier = RowIdentifier()
         self._keys = list[Keys]()
+        self._sources = SourceSides()
         #: Whether an example is tested, for those whose copy another client could decide differently.
         self._decided: dict[int, bool] = {}
         #: The hash that a row had with earlier columns, by its present one.
@@ -103,16 +105,33 @@ class Sides:
         if first_x is not None:
             earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
         if sources is not None:
-            return self.choose_sources(hold_out, client, sources, earlier)
+            return self.choose_sources(hold_out, client, sources, earlier, y)
         if first_x is None:
             return self.choose(hold_out, client, rows.keys, rows.draw(x, hold_out.seed), earlier)
         # Rows that are copies under the present columns all take the draw of the first of them.
         _, originals, copies = np.unique(rows.keys, return_index=True, return_inverse=True)
         return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
 
-    def choose_sources(self, hold_out: ImportHoldOut, client: str, sources: Sources, earlier: Array) -> Mask:
-        """Return which of a client's examples are test examples, given their sides in `earlier` imports."""
-        return self.choose(hold_out, client, sources.view(np.uint64), draw_sources(sources, hold_out.seed), earlier)
+    def choose_sources(
+        self, hold_out: ImportHoldOut, client: str, sources: Sources, earlier: Array, y: Array | None = None
+    ) -> Mask:
+        """Return which of a client's examples are test examples: those of whole sources. That may be all or none.
+
+        An earlier test example stays one even if its source trains, and `new_sources.py` then leaves it out.
+
+        Args:
+            hold_out: the settings of the test set.
+            client: the client's id.
+            sources: each example's source.
+            earlier: each example's side in earlier imports, or `UNKNOWN`.
+            y: the labels. If they are classes, each class gets sources on both sides.
+        """
+        if hold_out.last or not hold_out.share or not len(sources):
+            return hold_out.rows(client, len(sources))
+        owner = client if hold_out.is_apart and self.pooled is None else None
+        lowest = np.minimum(earlier, self.known.find(sources.view(np.uint64), owner=owner)["side"])
+        classes = y if y is not None and y.ndim == 1 and y.dtype.kind in "iu" else None
+        return np.asarray(self._sources.choose(hold_out, sources, lowest, classes) | (earlier == TEST))
 
     def choose(self, hold_out: ImportHoldOut, client: str, keys: Keys, draws: Array, earlier: Array) -> Mask:
         """Return which of a client's examples are test examples.

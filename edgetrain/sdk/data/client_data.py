@@ -13,7 +13,7 @@ A *part* is one client's training examples or its test examples (`held_out`), or
 
 import hashlib
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -28,6 +28,7 @@ from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding,
 from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, RECURRING_INPUTS
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
+from edgetrain.datasets.holdout.new_sources import NewSources
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared, hash_examples
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, DataNotFound
@@ -65,7 +66,7 @@ UPLOADS: Final = 8
 TEST_EXAMPLES: Final = 10_000
 SMALL_TEST: Final = (
     "The test set has less than half its share, because the other examples were for training before: "
-    "for a larger one, give a larger --test-share, or import under a new task name"
+    "for a larger one, give a larger --test-share, or --afresh"
 )
 
 
@@ -177,7 +178,7 @@ def store_clients(
     """
     source.earlier_columns = columns_now(federation.data, task.name)
     data = federation.data
-    current = _find_current(federation.data, task.name)
+    current = None if source.starts_afresh else _find_current(federation.data, task.name)
     source.choose_default_test(current)
     settings = {**source.description(), "test_examples": test_examples, "seed": seed}
     if source.test_clients:
@@ -193,7 +194,7 @@ def store_clients(
     history = update_history(federation, task.name)
     store = partial(_store_dataset, federation, task, source, progress=progress, check=check)
     kept = NOTHING_KNOWN
-    if _draws(task, settings):
+    if _draws(task, settings) and not source.starts_afresh:
         kept = history.sides_to_keep(data, current, task.name, settings["hold_out"])
     # Earlier sides are imposed, unless the data set without them exists and tests on nothing that was trained on.
     if len(kept) and not history.allows(data, find_record(data, keys.dataset_index(task.name, first_id), DataIndex)):
@@ -270,7 +271,12 @@ def _store_dataset(
         state.trained = []
     tests = HeldOutSample(test_examples, seed, are_forecasts=is_forecast(task))
     validations = HeldOutSample(test_examples, seed)
-    for number, held_out in enumerate(_store_parts(state, source, check)):
+    hold_out = settings.get("hold_out", {})
+    new_sources = NewSources(source.earlier_sides, is_drawn=bool(hold_out.get("share")) and not source.test_clients)
+    # A test on the latest examples asks how a model does later, also for people whom it knows.
+    is_later = hold_out.get("last") or is_forecast(task)
+    read_parts = source.read_parts() if is_later else new_sources.filter(source.read_parts())
+    for number, held_out in enumerate(_store_parts(state, read_parts, check)):
         # If the source has a separate common test set, the clients' own test examples stay out of the sample.
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(
@@ -319,10 +325,10 @@ def _store_dataset(
         },
         encoding=encoding,
         examples_per_label=tuple(np.sum(list(state.labels.values()), axis=0).tolist()),
-        caveats=(*source.caveats, *caveats),
+        caveats=(*source.caveats, *new_sources.caveats, *caveats),
         columns=source.columns,
     )
-    all_notes = [*source.notes, *notes]
+    all_notes = [*source.notes, *new_sources.notes, *notes]
     # This key is there only if earlier sides were imposed.
     if FIRST_ID in settings:
         all_notes.append(KEPT)
@@ -354,12 +360,12 @@ def _find_current(data: ObjectStore, task: str) -> DataIndex | None:
     return None if pointer is None else find_record(data, pointer.index_key, DataIndex)
 
 
-def _store_parts(state: _Import, source: ClientSource, check: Check | None) -> Iterator[ClientPart | None]:
+def _store_parts(state: _Import, parts: Iterable[ClientPart], check: Check | None) -> Iterator[ClientPart | None]:
     """Store the parts in parallel, and yield the result of each in order (None for a training part)."""
     waiting: deque[Future[ClientPart | None]] = deque()
     pool = ThreadPoolExecutor(UPLOADS, thread_name_prefix="import")
     try:
-        for part in source.read_parts():
+        for part in parts:
             if check is not None:
                 check(f"client {part.client}" if part.client else "the test set", part.x)
             # A store without a network (`ahead` is 0) takes a small part sooner than a thread could. No part may be

@@ -18,7 +18,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import CUSTOM_STRATEGY, ClientData, DataIndex, Encoding
+from edgetrain.contracts import CUSTOM_STRATEGY, SOURCES, ClientData, DataIndex, Encoding
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.inputs.audio.spec import AUDIO
@@ -88,7 +88,7 @@ def hold_out(
         tensors = _tensors(federation, member)
         # For each example: whether a model has trained on it, and a hash that its copies share.
         trained = find_trained(known, tensors["x"], examples)
-        identities = RowIdentifier().identify(tensors["x"], tensors[Y], examples).keys
+        identities = _identify(tensors, examples)
         chosen = _choose_tests(identities, trained, share, np.random.default_rng([seed, number]))
         parts.append(_split_examples(tensors, trained, chosen, member, index.encoding))
     source = {**index.source, "held_out": {"share": share, "seed": seed, "dataset_id": index.dataset_id}}
@@ -155,6 +155,14 @@ def _tensors(federation: Federation, member: ClientData) -> dict[str, Array]:
     if compute_sha256(body) != member.sha256:
         raise DataInvalid(f"{member.key}: the stored object does not match the SHA-256 {member.sha256} in the index")
     return weights.decode(body)
+
+
+def _identify(tensors: Mapping[str, Array], examples: int) -> Keys:
+    """Return a key for each of a client's examples, which those share that have to stay on one side."""
+    # A client that is one source, such as one person, is tested on more of its own examples.
+    if SOURCES in tensors and np.ptp(tensors[SOURCES]):
+        return tensors[SOURCES].view(np.uint64)
+    return RowIdentifier().identify(tensors["x"], tensors[Y], examples).keys
 
 
 def _choose_tests(identities: Keys, trained: Array, share: float, rng: np.random.Generator) -> Array:

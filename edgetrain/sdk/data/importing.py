@@ -14,11 +14,12 @@ from contextlib import AbstractContextManager, nullcontext
 
 from edgetrain import keys
 from edgetrain.common.reporter import Counter
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec
 from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.datasets.boxes.images import MODEL
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
+from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt, UsageError
 from edgetrain.models.detection.model_choice import DINOV2, LARGE, MODEL_REASON, PRETRAINED
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import TEST_EXAMPLES, store_clients
@@ -52,6 +53,7 @@ def import_task(
     stored: Counter | None = None,
     counting: AbstractContextManager[Counter | None] | None = None,
     built: BuiltProgram | None = None,
+    afresh: bool = False,
 ) -> ImportDocument:
     """Build the program, store the data, and make both current when everything is stored.
 
@@ -69,6 +71,7 @@ def import_task(
         stored: receives the number of stored objects and the total.
         counting: gives such a function in place of `stored`, and is entered after the build.
         built: the result of `build_first_program`, if the caller has it.
+        afresh: whether the test set is drawn anew, whichever sides the examples had.
 
     Raises:
         UsageError: the number of clients, alpha or the model is invalid.
@@ -78,6 +81,10 @@ def import_task(
     """
     from edgetrain.tasks.compiler.building import load_or_build
 
+    if isinstance(split, ClientSource):
+        split.starts_afresh = afresh
+    elif afresh:
+        raise UsageError(f"{option('afresh')} is for your own data, and task {task.name} brings its data: leave it out")
     # `model_for` is None unless the task's default model depends on its data, as that of `detection` does.
     if task.model_for(is_generated=False) is None:
         model = model or model_in_use(federation, task)

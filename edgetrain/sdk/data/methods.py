@@ -73,6 +73,7 @@ class DataMethods:
         labels_from: str | None = None,
         model: str | None = None,
         seed: int = 0,
+        afresh: bool = False,
         **options: "Unpack[ImportOptions]",
     ) -> "ImportDocument":
         """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
@@ -107,6 +108,7 @@ class DataMethods:
             labels_from: Where the class of each image, sound or log is.
             model: One of the task's models, or the kind of model for a new task.
             seed: The seed of the division and of the test set.
+            afresh: Draw a new test set, whichever sides the examples had. Earlier versions may then not be comparable.
             **options: Further options of `DataOptions`, such as `test_last` and `ignore_column`.
 
         Raises:
@@ -150,7 +152,14 @@ class DataMethods:
         ):
             counting = reporter.counting("Importing the clients' data")
             document = import_task(
-                session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
+                session.federation,
+                chosen,
+                source,
+                seed=seed,
+                model=model,
+                progress=reporter.note,
+                counting=counting,
+                afresh=afresh,
             )
         # Later calls find the task by its name, even if it was made from a Keras model and so has no file.
         session.imported[chosen.name] = chosen
