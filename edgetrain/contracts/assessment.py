@@ -145,6 +145,9 @@ class AnswerResults(Contract):
 
     metric: str = Field(description="The score by which the task's models are compared.")
     examples: int = Field(ge=0)
+    effective_examples: float | None = optional(
+        "How many independent examples these are worth, if they have sources or weights.", ge=0
+    )
     tested_by: TestedBy = "cloud"
     scores: dict[str, float] = Field(
         default_factory=dict, description="The usual metrics of its kind of task, whichever metrics the task names."

@@ -56,6 +56,9 @@ class Findings(BoxCounts):
     """A detector's results on some images."""
 
     pictures: int = Field(ge=0)
+    effective_examples: float | None = optional(
+        "How many independent images these are worth, if they have sources or weights.", ge=0
+    )
     ap50: float
     clients: int | None = optional(
         "The number of whole clients that were tested. Intervals are then computed over clients."
