@@ -4,8 +4,8 @@ A channel is a folder into which SageMaker downloads one input of a training job
 have the task's files and the version to start from. `folders.py` lists their names.
 
 `train.py` calls `read_task`, `read_channel` and `read_base` at the start of a central training. A file of examples has
-the arrays `x` and `y`, and may have a weight for each example. *Feedback* is images whose boxes users have corrected,
-and which a training adds to a detector's data.
+the arrays `x` and `y`, and may have a weight and a source for each example. *Feedback* is images whose boxes users have
+corrected, and which a training adds to a detector's data.
 """
 
 import json
@@ -20,7 +20,7 @@ import safetensors.numpy
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import SAMPLE_WEIGHT, DataIndex, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, DataIndex, TaskSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
@@ -51,6 +51,7 @@ class Channel:
         labels: the names of the classes, if the data define them.
         corrected: the positions of the examples that come from feedback.
         sample_weight: each example's weight, if they have any.
+        sources: the key of each example's source, if they have any.
     """
 
     x: Array
@@ -58,6 +59,7 @@ class Channel:
     labels: tuple[str, ...] = ()
     corrected: tuple[int, ...] = ()
     sample_weight: Array | None = None
+    sources: Array | None = None
 
 
 def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
@@ -81,10 +83,20 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     y = np.concatenate([part.y for part in parts])
     if not len(x):
         raise TrainingJobInvalid(f"channel {name!r} has no examples")
-    weights = [part.sample_weight for part in parts if part.sample_weight is not None]
-    if 0 < len(weights) < len(parts):
-        raise TrainingJobInvalid(f"channel {name!r}: only some files have {SAMPLE_WEIGHT}: expected all or none")
-    return Channel(x, y, sample_weight=np.concatenate(weights) if weights else None)
+    return Channel(
+        x,
+        y,
+        sample_weight=_join_optional(name, SAMPLE_WEIGHT, [part.sample_weight for part in parts]),
+        sources=_join_optional(name, SOURCES, [part.sources for part in parts]),
+    )
+
+
+def _join_optional(channel: str, tensor: str, parts: list[Array | None]) -> Array | None:
+    """Return a tensor of all the channel's files, or None if none of them has it."""
+    present = [part for part in parts if part is not None]
+    if 0 < len(present) < len(parts):
+        raise TrainingJobInvalid(f"channel {channel!r}: only some files have {tensor}: expected all or none")
+    return np.concatenate(present) if present else None
 
 
 def pad_objects(channel: Channel, most: int) -> Channel:
@@ -204,7 +216,7 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
 
 
 def _read_examples_file(path: Path, task: Task) -> Channel:
-    """Read `x`, `y` and any sample weights from a safetensors file.
+    """Read `x`, `y` and any sample weights and sources from a safetensors file.
 
     Raise `TrainingJobInvalid` if they do not fit the task.
     """
@@ -230,6 +242,9 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
         )
     if not np.isfinite(x).all():
         raise TrainingJobInvalid(f"{path.name}: expected finite x")
+    sources = tensors.get(SOURCES)
+    if sources is not None and (sources.dtype != np.int64 or sources.shape != (len(x),)):
+        raise TrainingJobInvalid(f"{path.name}: expected {SOURCES} int64 {[len(x)]}, one key for each example")
     try:
         # This raises if the labels are invalid for the task's kind and its number of classes.
         CHECKS[task.kind](f"{path.name}: y", y, len(task.labels))
@@ -238,6 +253,7 @@ def _read_examples_file(path: Path, task: Task) -> Channel:
             x,
             y,
             sample_weight=None if sample_weight is None else checked_weights(task, path.name, sample_weight, len(y)),
+            sources=sources,
         )
     except (DataInvalid, DataFileInvalid) as error:
         raise TrainingJobInvalid(str(error)) from error

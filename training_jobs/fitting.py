@@ -24,6 +24,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults
+from edgetrain.datasets.holdout.validation import hold_out_sources
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.centres import MIN_SCORE
@@ -86,6 +87,7 @@ def fit(
     log: LogLine,
     *,
     validation: tuple[Array, Array] | None = None,
+    sources: Array | None = None,
     base: BaseVersion | None = None,
     corrected: Sequence[int] = (),
     began: float | None = None,
@@ -106,6 +108,7 @@ def fit(
         checkpoints: the folder for checkpoints, from which an interrupted training resumes.
         log: gets a line of metrics for each epoch, and other notes.
         validation: examples and their labels. By default a part of the training examples is held out.
+        sources: each training example's source. That part then has whole sources.
         base: the version to start from.
         corrected: the indices of examples from feedback.
             They are repeated until they make up `CORRECTED_SHARE` of an epoch.
@@ -137,6 +140,7 @@ def fit(
             checkpoints / "frozen",
             lambda _: None,
             validation=validation,
+            sources=sources,
             corrected=corrected,
             began=began,
         )
@@ -144,7 +148,7 @@ def fit(
     train = np.arange(len(data.y))
     held_out_weight = None
     if validation is None:
-        train, held_out = split_off_validation(data.x, data.y, hyperparameters)
+        train, held_out = split_off_validation(data.x, data.y, hyperparameters, sources)
         validation = data.x[held_out], data.y[held_out]
         held_out_weight = None if data.sample_weight is None else data.sample_weight[held_out]
     with quiet():
@@ -331,12 +335,17 @@ def _measure_detector_quality(
     )
 
 
-def split_off_validation(x: Array, y: Array, hyperparameters: Hyperparameters) -> tuple[Any, Any]:
-    """Return the row numbers for training, and those for validation, chosen by content.
+def split_off_validation(
+    x: Array, y: Array, hyperparameters: Hyperparameters, sources: Array | None = None
+) -> tuple[Any, Any]:
+    """Return the row numbers for training, and those for validation, chosen by source or else by content.
 
-    A single example is used for both.
+    If no source can be spared, such as the only one, its examples are divided. A single example is used for both.
     """
-    held_out = hold_out_rows(x, y, hyperparameters.validation_share, VALIDATION_SEED)
+    share = hyperparameters.validation_share
+    held_out = None if sources is None else hold_out_sources(sources, y, share, VALIDATION_SEED)
+    if held_out is None or not held_out.any():
+        held_out = hold_out_rows(x, y, share, VALIDATION_SEED)
     return np.flatnonzero(~held_out), np.flatnonzero(held_out | (len(y) == 1))
 
 

@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid
 from edgetrain.federated import weights
@@ -80,6 +80,8 @@ class _ChannelWriter:
             tensors = {"x": part.x[:], "y": part.y}
             if part.sample_weight is not None:
                 tensors[SAMPLE_WEIGHT] = part.sample_weight
+            if part.sources is not None:
+                tensors[SOURCES] = part.sources
             # A test part that belongs to no client has an empty id.
             (self._folder / f"{part.client or '_'}.safetensors").write_bytes(weights.encode(tensors))
             return

@@ -83,6 +83,7 @@ def _train(folders: JobFolders, task: Task, hyperparameters: Hyperparameters) ->
         folders.checkpoints,
         _say,
         validation=None if validation is None else (validation.x, validation.y),
+        sources=train.sources,
         base=read_base(folders),
         # These are the positions of the examples from users' feedback, which `fit` repeats in each epoch.
         corrected=train.corrected,

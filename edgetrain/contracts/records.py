@@ -182,6 +182,8 @@ class RunRecord(Contract):
     carried: Carried = ()
     #: True if half of the test set chooses the best round, and the other half gives the metrics.
     divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)
+    #: True if whole clients are the test set, and each of them is in one of these halves.
+    divides_test_clients: bool = Field(default=False, exclude_if=lambda divides: not divides)
 
     @property
     def trains_at_owners(self) -> bool:

@@ -65,6 +65,11 @@ class ClientExamples:
     sources: Array | None = None
 
     @property
+    def y_with_sources(self) -> dict[str, Array]:
+        """Return `y` in the form of `test_y`, for a validation that divides the training examples further."""
+        return self.y if self.sources is None else {**self.y, SOURCES: self.sources}
+
+    @property
     def people(self) -> int:
         """Return the number of people with training examples. Without `persons`, each example is one."""
         return len(self.x if self.persons is None else np.unique(self.persons))

@@ -100,7 +100,9 @@ def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, 
     Otherwise the test set is the one that a round with metrics holds out, less the examples that were trained on.
     """
     whole = data.examples(spec)
-    as_new = DividedExamples((as_array(whole.x), whole.y), (as_array(whole.test_x), whole.test_y), has_taken_part=False)
+    as_new = DividedExamples(
+        (as_array(whole.x), whole.y_with_sources), (as_array(whole.test_x), whole.test_y), has_taken_part=False
+    )
     if not trained.may_have_trained(manifest):
         return as_new
     # With `least_tests`, a folder without its own test set holds out a part of its examples, as in a round.
@@ -111,7 +113,7 @@ def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, 
     # The device has had rounds, but all of them are recorded, and none used an example that is in the folder now.
     if not (trained.has_unknown_past or is_seen.any() or trained.find_seen(x, manifest).any()):
         return as_new
-    y = read.y
+    y = read.y_with_sources
     if is_seen.any():  # a round without metrics holds nothing out, so it may have trained on these test examples
         # They join the training examples. If those have weights and the test set has none, each gets the weight 1.
         moved = {SAMPLE_WEIGHT: np.ones((len(test_x), *spec.steps), np.float32), **read.test_y}

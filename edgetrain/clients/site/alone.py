@@ -92,7 +92,7 @@ def make_site_model(
     return make_personal_model(
         program,
         shared,
-        (examples.x, examples.y),
+        (examples.x, examples.y_with_sources),
         (examples.test_x, examples.test_y),
         first=first,
         alone=None if alone is None else alone.weights,

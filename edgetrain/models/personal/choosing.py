@@ -7,16 +7,17 @@ only for a clear one. The *judging* examples are those on which the losses are m
 This module has the statistics for making a *personal* model, one that is adapted to a single client. The *shared* model
 is the run's global one. `contest.py` compares the candidates with a `Judge`, and `step.py` decides whether the winner
 replaces the shared model. A model that was trained *alone* has seen only this client's examples. Losses are arrays with
-one number for each example.
+one number for each example. If the examples have *sources*, such as persons, chance varies with these.
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Float64
+from edgetrain.common.array_types import Array, Float64
+from edgetrain.common.intervals import Z, compute_margin
 
 #: A client leaves the shared model if its judging examples and its training examples gain this many standard
 #: errors together.
@@ -50,15 +51,21 @@ class Judge:
     Attributes:
         repeats: how many consecutive examples count as one, because they were made from the same data.
         min_spread: the least standard error of a sum of differences, so that tiny but uniform ones are not clear gains.
+        sources: each example's source, if they have any.
     """
 
     repeats: float = 1.0
     min_spread: float = 0.0
+    sources: Array | None = None
+
+    def select(self, rows: Array | slice) -> "Judge":
+        """Return the judge for some of its examples."""
+        return self if self.sources is None else replace(self, sources=self.sources[rows])
 
     def measure_gain(self, losses: Float64, other: Float64) -> float:
         """Return by how many standard errors a model with these losses is better than one with the `other` ones."""
         gains = other - losses
-        return float(gains.sum() / self._compute_error(gains.var() * len(gains)))
+        return float(gains.sum() / self._compute_error(gains))
 
     def weigh_candidates(self, losses: Float64) -> Float64:
         """Return a weight for each candidate, given the losses [candidates, examples].
@@ -70,13 +77,36 @@ class Judge:
         excess = losses - best
         # A single huge loss raises the standard error as much as the sum, so its candidate would seem to be only one
         # standard error behind. Therefore the best candidate's losses limit the spread.
-        squares = np.minimum(excess.var(1) * len(best), MAX_SPREAD * np.square(best).sum())
+        error = self._compute_error(excess, MAX_SPREAD * np.square(self._sum_by_source(best)).sum())
         with np.errstate(over="ignore"):
             # Each weight falls with the square of the standard errors by which a candidate is behind the best.
-            weights = np.exp(-np.square(excess.sum(1) / self._compute_error(squares)))
+            weights = np.exp(-np.square(excess.sum(1) / error))
         return np.asarray(weights / weights.sum())
 
-    def _compute_error(self, squares: Float64) -> Float64:
-        """Return the standard error of a sum. `squares` is the sum of its terms' squared deviations from their mean."""
-        # Examples that count as one widen the variance by their number. The tiny term prevents a division by 0.
-        return np.asarray(np.sqrt(self.repeats * squares + self.min_spread**2 + 1e-200))
+    def _compute_error(self, terms: Float64, max_squares: float = np.inf) -> Float64:
+        """Return the standard error of the sum of `terms` [..., examples]. A single source gives infinity.
+
+        The squared deviations of the terms from their mean count up to a sum of `max_squares`.
+        """
+        examples = terms.shape[-1]
+        # Examples that count as one widen the variance by their number.
+        variance = self.repeats * np.minimum(terms.var(-1) * examples, max_squares)
+        min_spread = self.min_spread
+        if self.sources is not None:
+            deviations = self._sum_by_source(terms - terms.mean(-1, keepdims=True))
+            count = deviations.shape[-1]
+            if count < 2:
+                return np.full(terms.shape[:-1], np.inf)
+            # A few sources may agree by chance, so their spread is widened as by Student's t.
+            widening = count / (count - 1) * (compute_margin(1, count) / Z) ** 2
+            variance = np.maximum(variance, widening * np.minimum(np.square(deviations).sum(-1), max_squares))
+            min_spread *= examples / count
+        # The tiny term prevents a division by 0.
+        return np.asarray(np.sqrt(variance + min_spread**2 + 1e-200))
+
+    def _sum_by_source(self, terms: Float64) -> Float64:
+        """Return the sums [..., sources] of `terms` [..., examples]."""
+        if self.sources is None:
+            return terms
+        places = np.unique(self.sources, return_inverse=True)[1]
+        return np.apply_along_axis(lambda row: np.bincount(places, row), -1, terms)

@@ -78,12 +78,12 @@ class Entrants:
         # Each split of a cross-validation has rows to train on and rows to test. One is enough here, with at most
         # `MAX_SAMPLE` of its tested rows, and with only the first stage of further training.
         trained, tested = splits[-1]
-        tested = tested[:: math.ceil(len(tested) / MAX_SAMPLE)]
+        sample = self.examples.select(tested[:: math.ceil(len(tested) / MAX_SAMPLE)])
         probe = self.trainer.continue_network(self.examples.select(trained), FURTHER_ROUNDS[:1])
         costs = weigh_classes(program.spec, self.examples)
-        losses = measure_candidates(program, probe, self.examples.select(tested), costs)
+        losses = measure_candidates(program, probe, sample, costs)
         # Row 0 is the shared model, which is compared with the best candidate.
-        return _make_judge(program.spec, costs).measure_gain(losses[losses.sum(1).argmin()], losses[0])
+        return _make_judge(program.spec, costs, [sample]).measure_gain(losses[losses.sum(1).argmin()], losses[0])
 
     def train_alone(self) -> Tensors | None:
         """Return the model that is trained alone; None if it diverges or misses the deadline. It is tried only once."""
@@ -129,7 +129,7 @@ class Contest:
         self._examples = training.size
         spec = trainer.program.spec
         self._costs = weigh_classes(spec, training)
-        self._judge = _make_judge(spec, self._costs)
+        self._judge = _make_judge(spec, self._costs, [one.tested for one in trials])
         candidates_and_tests = [
             (candidates, one.tested) for one in trials if (candidates := one.entrants.continued) is not None
         ]
@@ -149,14 +149,15 @@ class Contest:
         losses = self._losses[:, rows]
         if not losses.size:
             return Decision("shared")
+        judge = self._judge.select(rows)
         # Row 0 is the shared model.
-        gain = self._judge.measure_gain(losses[losses.sum(1).argmin()], losses[0])
+        gain = judge.measure_gain(losses[losses.sum(1).argmin()], losses[0])
         if not self._is_clear(gain):
             # Continuing gains nothing, but a model that is cheap to train alone may still beat the shared one.
             alone = self._losses_alone if self._trainer.always_trains_alone else None
-            wins = alone is not None and self._is_clear(self._judge.measure_gain(alone[rows], losses[0]))
+            wins = alone is not None and self._is_clear(judge.measure_gain(alone[rows], losses[0]))
             return Decision("alone" if wins else "shared")
-        weights = self._judge.weigh_candidates(losses)
+        weights = judge.weigh_candidates(losses)
         # The winner is the weighted mean of the candidates, as shares of the models from which they are mixed.
         shares = weights @ self._shares
         best = losses[weights.argmax()]
@@ -169,7 +170,7 @@ class Contest:
         # A few examples cannot settle a close result, so it goes to the model that is usually the better one. At an
         # unlike client, training alone wins unless it is clearly worse. Elsewhere it has to be better by `MIN_GAIN`.
         needed = -MAX_LOSS_ALONE if is_unlike else MIN_GAIN
-        wins = self._judge.measure_gain(alone[rows], best) > needed
+        wins = judge.measure_gain(alone[rows], best) > needed
         return Decision("alone" if wins else "continued", shares)
 
     @cached_property
@@ -183,6 +184,8 @@ class Contest:
         return np.concatenate(losses)
 
 
-def _make_judge(spec: TaskSpec, costs: Float64) -> Judge:
-    """Return the judge for a task's losses. It allows for examples made from the same data, as overlapping windows."""
-    return Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, costs))
+def _make_judge(spec: TaskSpec, costs: Float64, tested: Sequence[Examples]) -> Judge:
+    """Return the judge for the losses on the `tested` examples. It allows for sources and for overlapping windows."""
+    keys = [one.sources for one in tested if one.sources is not None]
+    sources = np.concatenate(keys) if keys else None
+    return Judge(find_encoding_settings(spec).count_repeats(), find_min_spread(spec, costs), sources)

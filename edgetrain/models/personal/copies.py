@@ -2,7 +2,8 @@
 
 A personal model is chosen on held-out examples. If one of these is a copy of a training example, a model that has
 merely memorised it looks better than it is. So each example counts only once. Examples that are probably equal by
-chance, as in a table of a few categories, are not copies.
+chance, as in a table of a few categories, are not copies. A held-out example whose source also trains
+is treated as a copy of a training example.
 
 `step.py` calls `drop_copies` before it makes a *personal* model, one that is adapted to a single client. `Examples` has
 the inputs `x` [examples, ...], and the labels `y` by name. A *row* is an example's position, counted through the
@@ -41,7 +42,8 @@ class Distinct(NamedTuple):
 
     training: Examples
     held_out: Examples
-    #: For each given held-out example, its row in `held_out`, or -1 if it is a copy of a training example.
+    #: For each given held-out example, its row in `held_out`, or -1 if it is a copy of a training example
+    #: or has the source of one.
     places: Array
 
 
@@ -60,6 +62,8 @@ def drop_copies(spec: TaskSpec, training: Examples, held_out: Examples) -> Disti
     # other kinds of input, `group` is 1.
     trains = is_first[np.arange(training.size) // group * group]
     tests = is_first[training.size :]
+    if training.sources is not None and held_out.sources is not None:
+        tests = tests & ~np.isin(held_out.sources, training.sources)
     # For every row, its position among the kept held-out examples, or -1. A copy gets the position of its original.
     places = np.full(len(originals), -1)
     places[training.size :][tests] = np.arange(np.count_nonzero(tests))

@@ -7,8 +7,10 @@ model (`step.py`).
 from collections.abc import Mapping
 from typing import NamedTuple
 
+import numpy as np
+
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import SOURCES, TaskSpec
 from edgetrain.inputs.declarations import find_encoding_settings
 
 
@@ -16,7 +18,8 @@ class Examples(NamedTuple):
     """Inputs and labels, as a training program takes them.
 
     `x` is [examples, ...], and `y` has an array [examples, ...] for each of the program's label tensors, by its name.
-    If the examples are windows of a sensor's log, they are in the order of time.
+    It may also have the examples' weights and the keys of their sources. If the examples are windows of a sensor's
+    log, they are in the order of time.
     """
 
     x: Array
@@ -26,6 +29,19 @@ class Examples(NamedTuple):
     def size(self) -> int:
         """Return the number of examples."""
         return len(self.x)
+
+    @property
+    def sources(self) -> Array | None:
+        """Return the key of each example's source, or None if each is its own."""
+        return self.y.get(SOURCES)
+
+    def count_sources(self) -> int:
+        """Return the number of sources."""
+        return self.size if self.sources is None else len(np.unique(self.sources))
+
+    def drop_sources(self) -> "Examples":
+        """Return the same examples, each as its own source."""
+        return Examples(self.x, {name: values for name, values in self.y.items() if name != SOURCES})
 
     def select(self, rows: Array | slice) -> "Examples":
         """Return the examples that `rows` selects: a slice, an array of positions, or a mask."""

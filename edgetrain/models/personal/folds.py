@@ -3,9 +3,10 @@
 A *personal model* is the shared one, adapted to one client's examples. A *log* is a time series, whose examples are
 windows in the order of time. A *stretch* is a run of consecutive examples, and a *row* is an example's position.
 
-A test example must not resemble a training example merely because both come from the same data. So a sound and its
-noisy copies never end up on both sides of a split, and neither do overlapping windows of a log. A forecast's windows
-may overlap, but those just before a tested window, whose labels are from after its end, do not train.
+A test example must not resemble a training example merely because both come from the same data. So the examples of
+a source never end up on both sides of a split, nor do a sound and its noisy copies, or overlapping windows of a log. A
+forecast's windows may overlap, but those just before a tested window, whose labels are from after its end, do not
+train.
 """
 
 import math
@@ -14,6 +15,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
+from edgetrain.common.source_folds import number_sources
 from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.logs.spec import Windows
@@ -37,8 +39,11 @@ def deal_folds(spec: TaskSpec, examples: Examples, folds: int = FOLDS) -> Array:
     """Return each example's fold.
 
     All folds have about the same classes. In logs and sounds (`is_series`), where neighbours resemble each other, each
-    class's examples are cut into consecutive stretches, one for each fold.
+    class's examples are cut into consecutive stretches, one for each fold. A source goes where its first example does.
     """
+    if examples.sources is not None:
+        firsts, places = number_sources(examples.sources)
+        return np.asarray(deal_folds(spec, examples.select(firsts).drop_sources(), folds)[places])
     # Without a single class for each example, as in a regression or with a class for each step, all count as one class.
     classes = np.zeros(examples.size)
     if spec.kind == "classification" and not spec.steps:

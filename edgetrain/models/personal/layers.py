@@ -35,7 +35,7 @@ def continue_layer(spec: TaskSpec, settings: RescaledLinear, shared: Tensors, ex
     if settings.is_relative:
         targets, has_target = compute_targets(x, examples.targets)
         kept = has_target[:, 0]
-        examples = Labelled(examples.x[kept], targets[kept], examples.weights[kept])
+        examples = examples._replace(targets=targets).select(kept)
         x = x[kept, :-REFERENCES]
     if len(x) < limits.MIN_GROUP:
         return None

@@ -15,7 +15,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, TaskSpec
 from edgetrain.contracts.metrics import MAE
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.models.personal.candidates import Candidates
@@ -92,7 +92,7 @@ def _name_score(spec: TaskSpec) -> str:
 
 
 def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: Float64) -> Float64:
-    """Return each example's error for numbers, and otherwise its Brier score.
+    """Return each example's error for numbers, and otherwise its Brier score, times its relative sample weight.
 
     The Brier score tells models apart with fewer examples than a count of their mistakes does.
     """
@@ -114,6 +114,9 @@ def _compute_losses(spec: TaskSpec, answers: Array, examples: Examples, costs: F
             truth = labels[..., None] == np.arange(chances.shape[-1])
             # Halving limits a mistake to 1, which is then multiplied by the cost of the true class.
             losses = np.square(chances - truth).sum(-1) / 2 * (truth * costs).sum(-1)
+        if (weights := examples.y.get(SAMPLE_WEIGHT)) is not None:
+            # With a mean of 1, the weights keep the scale that `MIN_SPREAD` assumes.
+            losses = losses.reshape(*weights.shape, -1) * weights[..., None] / (weights.mean() or 1)
     return _limit(losses.reshape(examples.size, -1).mean(1))
 
 

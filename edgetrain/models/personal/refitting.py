@@ -9,8 +9,8 @@ numbers of a regression. A task is a `classification` (one class for each exampl
 A `Design` is the matrix [examples, features] of the last step's inputs, which the caller provides.
 
 `Ridge` chooses its penalty by leave-one-out validation on a `sample` of the rows. A row's *left-out* score comes from a
-fit without that row, and so shows how the fit does on new examples. With `is_joint`, all classes share one penalty.
-`count_repeats` is the number of consecutive examples that come from the same data, such as overlapping windows.
+fit without that row's source, and so shows how the fit does on new examples. With `is_joint`, all classes share one
+penalty. `count_repeats` is the number of consecutive examples from the same data, such as overlapping windows.
 """
 
 import math
@@ -48,6 +48,12 @@ class Labelled(NamedTuple):
     x: Array
     targets: Float64
     weights: Float64
+    sources: Array | None = None
+
+    def select(self, rows: Array) -> "Labelled":
+        """Return some of the examples."""
+        sources = None if self.sources is None else self.sources[rows]
+        return Labelled(self.x[rows], self.targets[rows], self.weights[rows], sources)
 
 
 def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
@@ -66,8 +72,7 @@ def weigh_examples(program: TrainingProgram, examples: Examples) -> Labelled:
     targets = labels.reshape(len(labels), -1).astype(np.float64)
     if program.spec.kind == "classification":
         targets = (targets == np.arange(program.classes)).astype(np.float64)
-    kept = weights > 0
-    return Labelled(examples.x[kept], targets[kept], weights[kept])
+    return Labelled(examples.x, targets, weights, examples.sources).select(weights > 0)
 
 
 def compute_probabilities(spec: TaskSpec, logits: Array) -> Float64:
@@ -85,12 +90,13 @@ def measure_difference(spec: TaskSpec, design: Design, examples: Labelled, share
     The result is the evidence that this client differs from the others: it is about 0 or less if it does not. The
     design must not depend on the client's labels, or the left-out examples would not be new to the fit.
     """
-    ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
+    ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)), examples.sources)
     residuals = _compute_residuals(spec, examples, shared_scores)
     # Both are [sample, labels]: the residuals of the shared model, and what remains of them after the correction.
     before = residuals[ridge.sample]
     after = before - ridge.leave_out(residuals, is_joint=spec.kind == "classification")
-    return Judge().measure_gain(np.square(after).sum(1), np.square(before).sum(1))
+    judge = Judge(sources=examples.sources).select(ridge.sample)
+    return judge.measure_gain(np.square(after).sum(1), np.square(before).sum(1))
 
 
 def _compute_residuals(spec: TaskSpec, examples: Labelled, shared_scores: Array) -> Float64:
@@ -115,7 +121,7 @@ def refit(
         shared_scores: the shared model's logits or numbers for them.
         outputs: how many scores the model has. Two classes may have only one.
     """
-    ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)))
+    ridge = Ridge(design, examples.weights, math.ceil(count_repeats(spec)), examples.sources)
     targets = examples.targets
     has_classes = spec.kind == "classification"
     # `Ridge` fits no offset, so the targets are centred first.

@@ -1,8 +1,9 @@
-"""Ridge regressions on a client's examples, whose penalty is chosen by leaving out one example at a time.
+"""Ridge regressions on a client's examples, whose penalty is chosen by leaving out one example or source at a time.
 
 The leave-one-out errors need no refitting. With the Gram matrix K and G = K + penalty * I, the dual weights are a =
 G^-1 y, and example i's residual when it is left out is a_i / (G^-1)_ii. One eigendecomposition of K gives these for all
-penalties and all targets. It is computed for a sample of at most `MAX_SAMPLE` examples.
+penalties and all targets. It is computed for a sample of at most `MAX_SAMPLE` examples. If the examples S of
+one source are left out together, their residuals are ((G^-1)_SS)^-1 a_S.
 
 In shapes, n is the number of targets, and *scores* are predicted targets. The `weights` that `Ridge` is created with
 are those of the examples; all other weights are the regression's coefficients.
@@ -70,14 +71,14 @@ class Ridge:
     """Fits any targets to the same weighted examples.
 
     `weights` is [examples], and positive. `repeats` consecutive examples were made from the same data, and count as
-    one. `sample` has the rows that choose the penalty.
+    one. `sources` has each example's source, if they have any. `sample` has the rows that choose the penalty.
     """
 
-    def __init__(self, design: Design, weights: Float64, repeats: int = 1) -> None:
+    def __init__(self, design: Design, weights: Float64, repeats: int = 1, sources: Array | None = None) -> None:
         self._design = design
         # Multiplying features and targets by the roots of the weights makes the weighted regression an ordinary one.
         self._roots = np.sqrt(weights / weights.mean())[:, None]
-        self._repeats = repeats
+        self._repeats: float = repeats
         # The sample is spread evenly over the first examples of each group of `repeats`.
         separate = np.arange(0, len(weights), repeats)
         self.sample = separate[
@@ -89,6 +90,25 @@ class Ridge:
         #: negative eigenvalues only through rounding, so those count as 0.
         self._inverses = 1 / (np.maximum(values, 0) + PENALTIES[:, None])
         self._diagonals = self._inverses @ np.square(self._vectors).T
+        #: For each source with several examples in the sample: their places in it, and their block of the inverse,
+        #: [penalties, examples, examples].
+        self._blocks: list[tuple[Array, Float64]] = []
+        if sources is not None:
+            self._group_sample(sources)
+
+    def _group_sample(self, sources: Array) -> None:
+        """Prepare to leave out whole sources, unless the sample has only one."""
+        _, places, sizes = np.unique(sources[self.sample], return_inverse=True, return_counts=True)
+        if len(sizes) < 2:
+            return
+        for source in np.flatnonzero(sizes > 1):
+            members = np.flatnonzero(places == source)
+            vectors = self._vectors[members]
+            self._blocks.append((members, (vectors * self._inverses[:, None]) @ vectors.T))
+        # A source has `ratio` times as many examples as in the sample. If they are all alike, they need a penalty that
+        # is as many times as large, and if they are independent, the same one. The root lies in between.
+        ratio = len(sources) / len(np.unique(sources)) / sizes.mean()
+        self._repeats = max(self._repeats, np.sqrt(ratio))
 
     def fit(self, targets: Float64, *, is_joint: bool) -> Fit:
         """Return the regression of `targets` [examples, n]. If it `is_joint`, they share a penalty."""
@@ -111,6 +131,8 @@ class Ridge:
         # `duals` and `residuals` are [penalties, sample, targets], and `errors` is [penalties, targets].
         duals = self._vectors @ (self._inverses[:, :, None] * (self._vectors.T @ weighted))
         residuals = duals / self._diagonals[:, :, None]
+        for members, block in self._blocks:
+            residuals[:, members] = np.linalg.solve(block, duals[:, members])
         errors = np.square(residuals).sum(1)
         best = np.full(len(columns), errors.sum(1).argmin()) if is_joint else errors.argmin(0)
         # Indexing takes each target at its own best penalty, and gives [targets, sample].

@@ -3,8 +3,8 @@
 1. Repeated examples are dropped (`copies.py`).
 2. Candidates are trained: the shared model, continued on the client's examples, and perhaps a model that is trained
    only on these (`training.py`).
-3. They are compared on examples that none has trained on (`contest.py`). The client keeps the shared model unless
-   another is clearly better.
+3. They are compared on examples from sources that none has trained on (`contest.py`). The client keeps the shared model
+   unless another is clearly better.
 
 The step needs only the shared model and this client's examples, and is deterministic.
 
@@ -41,6 +41,8 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 #: With fewer examples to train on, or to judge by, a client keeps the shared model.
 MIN_TRAINING_EXAMPLES: Final = limits.MIN_GROUP
 MIN_JUDGING_EXAMPLES: Final = 5
+#: With fewer held-out sources, a cross-validation on the training examples chooses.
+MIN_JUDGING_SOURCES: Final = 5
 
 
 class _TooFewExamples(Exception):
@@ -67,10 +69,11 @@ def make_personal_model(
     Args:
         program: the task's program.
         shared: the weights of the run's model.
-        training: the client's training examples, and their labels by name. Copies of an example count once.
+        training: the client's training examples, and their labels by name, with any weights and `sources`. Copies of
+            an example count once.
         held_out: its examples on which nothing trains.
-        has_taken_part: whether the shared model was trained on this client. If so, the `held_out` examples choose.
-            Otherwise a cross-validation on the training examples does.
+        has_taken_part: whether the shared model was trained on this client. If so, the `held_out` examples choose,
+            unless they have too few sources. Otherwise a cross-validation on the training examples does.
         first: a network's initial weights. Without them, no network is trained alone.
         alone: a model that was already trained alone on the same examples, which saves that training.
         settings: how a network trains; by default its task's settings.
@@ -95,6 +98,11 @@ def make_personal_model(
     for part in (all_training, tested):
         if part.size:
             program.weigh_labels(*part)  # called only to raise `DataInvalid` for invalid examples
+    # Whole sources may leave a client with few held-out examples or none, however many it has.
+    has_sources = all_training.sources is not None and all_training.count_sources() < all_training.size
+    if not _has_several_sources(all_training, tested):
+        all_training = all_training.drop_sources()
+        tested = tested.drop_sources()
     distinct_training, distinct_held_out, places = drop_copies(spec, all_training, tested)
     copies = all_training.size + tested.size - distinct_training.size - distinct_held_out.size
     # The shared model has seen none of this client's examples, so its training examples can test it, too.
@@ -106,10 +114,12 @@ def make_personal_model(
         whole = Fold(np.arange(tested.size), shared)
         return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,))
 
-    if has_taken_part and not distinct_held_out.size:
+    lacks_sources = has_sources and distinct_held_out.count_sources() < MIN_JUDGING_SOURCES
+    is_judged_by_held_out = has_taken_part and not lacks_sources
+    if is_judged_by_held_out and not distinct_held_out.size:
         return keep_shared("no_held_out_examples")
     if distinct_training.size < MIN_TRAINING_EXAMPLES or (
-        has_taken_part and distinct_held_out.size < MIN_JUDGING_EXAMPLES
+        is_judged_by_held_out and distinct_held_out.size < MIN_JUDGING_EXAMPLES
     ):
         return keep_shared("too_few_examples")
     # The frozen layers' output is computed once for all candidates, if a solved layer needs it or if it is smaller than
@@ -121,11 +131,10 @@ def make_personal_model(
         trainer, _compute_features(program, distinct_training) if uses_features else distinct_training, alone
     )
     try:
-        if has_taken_part:
+        if is_judged_by_held_out:
             decision, folds = _judge_by_held_out(
                 entrants, _compute_features(program, distinct_held_out) if uses_features else distinct_held_out
             )
-            folds = _add_copies(folds, places, shared)
         else:
             decision, folds = _cross_validate(entrants)
         choice, weights = entrants.build(decision)
@@ -134,10 +143,24 @@ def make_personal_model(
     except _TooFewExamples:
         return keep_shared("too_few_examples")
     # The held-out examples had no part in the choice, so all of them can measure the chosen model, as one fold.
-    if distinct_held_out.size and not has_taken_part:
+    # Examples on which the shared model has trained measure nothing, even if there are no others.
+    if not is_judged_by_held_out and (distinct_held_out.size or has_taken_part):
         folds = [Fold(np.arange(distinct_held_out.size), weights)]
+    if has_taken_part:
+        folds = _add_copies(folds, places, shared)
     reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
     return PersonalModel(weights, choice, reason, entrants.alone, copies, program, tested, tuple(folds))
+
+
+def _has_several_sources(training: Examples, held_out: Examples) -> bool:
+    """Return whether a client's examples have to be divided by source.
+
+    A client that is one source, such as one person, gets a model for that person. So its examples may test each other.
+    """
+    if training.sources is None:
+        return False
+    keys = training.sources if held_out.sources is None else np.concatenate([training.sources, held_out.sources])
+    return 1 < len(np.unique(keys)) < len(keys)
 
 
 def _compute_features(program: TrainingProgram, examples: Examples) -> Examples:

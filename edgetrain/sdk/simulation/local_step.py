@@ -98,8 +98,9 @@ class LocalStep:
         side = self._side
         has_taken_part = client in self._members
         # A member trains on its training examples, and has its test examples as `held_out`, if there are any.
-        training = side.read(self._members[client] if has_taken_part else self._tests[client])
-        held_out = side.read(self._tests[client]) if has_taken_part and client in self._tests else None
+        read = partial(side.read, with_sources=True)
+        training = read(self._members[client] if has_taken_part else self._tests[client])
+        held_out = read(self._tests[client]) if has_taken_part and client in self._tests else None
         # If clients keep their own moving means and variances, the shared model first gets those of this client,
         # unless they would show a small group.
         if len(training[0]) >= limits.MIN_GROUP:

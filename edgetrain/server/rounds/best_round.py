@@ -5,7 +5,6 @@ also counts the rounds without improvement, which end a run that has `patience`.
 """
 
 from collections.abc import Mapping
-from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, RunRecord, RunRow
@@ -16,11 +15,6 @@ from edgetrain.errors import InvalidRunInput, TaskInvalid
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.score_notes import ADD_SCORE
 from edgetrain.storage.base import ObjectStore, read_record
-
-#: Without a validation set, the test set is split: odd rows choose the best round,
-#: and even rows give the reported metrics.
-VALIDATION_HALF: Final = slice(1, None, 2)
-TEST_HALF: Final = slice(0, None, 2)
 
 
 def choose_best_round(

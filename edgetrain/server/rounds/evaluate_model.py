@@ -13,8 +13,8 @@ Where the metrics come from depends on the run:
 
 A run's *position* tells the state machine which round is next. It *hands over* if a new execution runs the remaining
 rounds. A run `is_reported` if sites or devices are asked for its metrics, and `is_protected` if it has privacy for
-clients or for single examples. With `divides_test_set`, `VALIDATION_HALF` of the test set chooses the best round, and
-`TEST_HALF` gives the metrics. A *trainer* is a user's own training code, which runs only on clients and in simulations.
+clients or for single examples. With `divides_test_set`, one half of the test set chooses the best round, and
+the other gives the metrics. A *trainer* is a user's own training code, which runs only on clients and in simulations.
 The *index* describes the run's imported data.
 """
 
@@ -73,11 +73,12 @@ from edgetrain.models.runtime.own_data import Inputs, OwnData, after_round, as_a
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
-from edgetrain.server.rounds.best_round import TEST_HALF, VALIDATION_HALF, choose_best_round
+from edgetrain.server.rounds.best_round import choose_best_round
 from edgetrain.server.rounds.budget import compute_running_cost
 from edgetrain.server.rounds.evaluate_version import evaluate_version
 from edgetrain.server.rounds.position import find_run_position
 from edgetrain.server.rounds.reported_metrics import record_reported_metrics
+from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_folds import add_new_clients
 from edgetrain.server.rounds.run_quality import read_published_weights, record_detector_quality
 from edgetrain.server.rounds.run_reference import record_reference
@@ -226,11 +227,9 @@ def _record_final_quality(
             assessment = assess_client_tallies(program.spec, tallies)
         else:
             x, y = read_test_examples(stores, program, run, index)
-            part = TEST_HALF if run.divides_test_set else slice(None)
             # Both have an entry for each test row, or are empty. `clients` has numbers, and is set only if whole
             # clients are held out as the test set. `owners` has the name of each row's client.
-            clients = index.test_row_clients[part]
-            owners = index.test_row_owners[part]
+            _, clients, owners = find_reported_rows(stores, run, index)
             assessment = assess_on(
                 program,
                 read_published_weights(stores, evaluated),
@@ -250,18 +249,20 @@ def _record_final_quality(
             # The results by client are those measured here, or else those that sites have reported.
             rank_evaluations(evaluated.clients or (reported or evaluated).clients)
         )
-        shown = _prepare_for_publishing(assessment, run, index)
+        shown = _prepare_for_publishing(stores, assessment, run, index)
         write_record(stores.runs, key, RunQuality(quality=with_lacking_classes(shown, run, index, spec)))
 
 
-def _prepare_for_publishing(assessment: Assessment, run: RunRecord, index: DataIndex) -> Assessment:
+def _prepare_for_publishing(
+    stores: RoundStores, assessment: Assessment, run: RunRecord, index: DataIndex
+) -> Assessment:
     """Remove what a private run must not show, and number the worst examples as in the whole test set."""
     if run.is_protected:
         # `naive` (the errors of answers that need no model) and `has_dates` are also derived from the data.
         assessment = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
     if run.divides_test_set:
         # `rows[i]` is the row in the whole test set of the measured half's example `i`.
-        rows = range(index.test_examples)[TEST_HALF]
+        rows = np.flatnonzero(find_reported_rows(stores, run, index).mask).tolist()
         worst = tuple(example.model_copy(update={"row": rows[example.row]}) for example in assessment.worst)
         assessment = assessment.model_copy(update={"worst": worst})
     return assessment
@@ -333,7 +334,7 @@ def _evaluate_round(
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     best = None
     if run.input.keep == "best":
-        validation = metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True)
+        validation = metrics_on(program, model, *_read_validation(stores, program, run, index), only_defined=True)
         best = choose_best_round(stores.runs, run, number, validation, len(program.spec.labels))
     # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
@@ -485,14 +486,15 @@ def _choose_detector_thresholds(
 def read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
     """Read the examples whose metrics the run reports."""
     examples = _decode_examples(program, read_test_set(stores, index.test))
-    return select_rows(examples, TEST_HALF) if run.divides_test_set else examples
+    return select_rows(examples, find_reported_rows(stores, run, index).mask) if run.divides_test_set else examples
 
 
-def _read_validation(stores: RoundStores, program: Program, index: DataIndex) -> Examples:
+def _read_validation(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
     """Read the examples that choose the best round."""
     if index.validation is not None:
         return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
-    return select_rows(_decode_examples(program, read_test_set(stores, index.test)), VALIDATION_HALF)
+    examples = _decode_examples(program, read_test_set(stores, index.test))
+    return select_rows(examples, ~find_reported_rows(stores, run, index).mask)
 
 
 def select_rows(examples: Examples, rows: slice | npt.NDArray[Any]) -> Examples:

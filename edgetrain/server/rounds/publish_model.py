@@ -322,7 +322,7 @@ def _build_lineage(
         lineage[CLIENT_MEANS] = list(run.means_among(metrics))
     if run.divides_test_set:
         # The metrics are of half the test set, because the other half has chosen the round.
-        lineage[TEST_PART] = "half"
+        lineage[TEST_PART] = "half_of_clients" if run.divides_test_clients else "half"
     if quality:
         lineage.update(quality.to_lineage())
     if privacy is None:

@@ -6,7 +6,7 @@ version's manifest and the run's report.
 
 A *tally* has the counts from one client's own test set. A run `is_protected` if it has differential privacy of either
 kind: `privacy` for whole clients, or `example_privacy` for single examples. If a run `divides_test_set`, one half of
-the test set has chosen its best round, so only the other, `TEST_HALF`, is measured. A client's *session* has
+the test set has chosen its best round, so only the other is measured. A client's *session* has
 credentials that can read only that client's data.
 """
 
@@ -16,6 +16,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys, limits
+from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.quality import ChosenOn, Findings, Quality, Unmeasured
@@ -27,7 +28,7 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import findings_in, spread_rows, worst_images
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
 from edgetrain.models.runtime.programs import Program
-from edgetrain.server.rounds.best_round import TEST_HALF
+from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_thresholds import resolve_threshold
 from edgetrain.server.rounds.shared import (
     ClientSessions,
@@ -97,7 +98,9 @@ class _PublishedDetector:
         self.last = last
         self._weights = read_published_weights(stores, last)
 
-    def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
+    def detect(
+        self, examples: bytes, max_images: int | None = None, part: slice | Array = ALL_ROWS
+    ) -> DetectionsAndTruth:
         """Return the detections and the true objects in a file of examples.
 
         It takes the rows `part`, or, if `max_images` is given, that many rows spread over the file.
@@ -124,12 +127,14 @@ def _measure_in_cloud(
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
     labels = model.spec.labels
-    part = TEST_HALF if run.divides_test_set else ALL_ROWS
+    rows = find_reported_rows(stores, run, index)
+    # A mask would copy all images.
+    part = rows.mask if run.divides_test_set else ALL_ROWS
     detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
     # Both have an entry for each test row, or are empty. `clients` numbers the clients if whole clients are the test
     # set, and `owners` names the client that each row comes from.
-    clients = () if run.is_protected else index.test_row_clients[part]
-    owners = () if run.is_protected else index.test_row_owners[part]
+    clients = () if run.is_protected else rows.clients
+    owners = () if run.is_protected else rows.owners
     test = findings_in(*detections_and_truth, labels, min_score, clients, owners)
     if run.is_protected:
         return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))

@@ -179,6 +179,8 @@ def _build_run_record(
     # the two would not be comparable.
     if run_input.is_evaluation and checked.base and run_input.thresholds is None:
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
+    # Without a validation set, half of the test set chooses the best round, and the other half gives the metrics.
+    divides_test_set = run_input.keep == "best" and index.validation is None
     return RunRecord(
         run_id=run_id,
         task=run_input.task,
@@ -214,8 +216,8 @@ def _build_run_record(
         devices_report=run_input.asks_devices(cloud_measures=cloud_measures),
         compared_at=checked.compared_at,
         base_result=base_result,
-        # Without a validation set, half of the test set chooses the best round, and the other half gives the metrics.
-        divides_test_set=run_input.keep == "best" and index.validation is None,
+        divides_test_set=divides_test_set,
+        divides_test_clients=divides_test_set and bool(index.test_row_clients),
     )
 
 

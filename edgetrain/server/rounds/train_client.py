@@ -26,6 +26,7 @@ from edgetrain import keys, limits
 from edgetrain.common.pieces import Body
 from edgetrain.contracts import (
     SAMPLE_WEIGHT,
+    SOURCES,
     ClientData,
     Cohort,
     ModelPointer,
@@ -314,8 +315,12 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
     return stored
 
 
-def read_client_examples(stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
+def read_client_examples(
+    stores: RoundStores, program: Program, member: ClientData, *, with_sources: bool = False
+) -> ClientExamples:
     """Read a client's examples, and return the inputs, and the targets by name with any sample weights.
+
+    `with_sources` adds the keys of their sources, if they have any.
 
     Raises:
         DataInvalid: the file is missing, or its checksum or its number of examples differs from the data index.
@@ -332,7 +337,8 @@ def read_client_examples(stores: RoundStores, program: Program, member: ClientDa
     targets = [tensors.get(name) for name in names]
     if x is None or any(part is None or len(part) != member.num_examples for part in (x, *targets)):
         raise DataInvalid(f"{member.key}: expected {member.num_examples} examples in tensors x, {', '.join(names)}")
-    return x, {name: tensors[name] for name in (*names, SAMPLE_WEIGHT) if name in tensors}
+    extras = (SAMPLE_WEIGHT, SOURCES) if with_sources else (SAMPLE_WEIGHT,)
+    return x, {name: tensors[name] for name in (*names, *extras) if name in tensors}
 
 
 def _record_refusal(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:

@@ -24,6 +24,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.source_folds import number_sources
 from edgetrain.contracts import ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline, Outcome, PersonalBaseline
 from edgetrain.contracts.learners import Trees
@@ -52,7 +53,6 @@ from edgetrain.sdk.simulation.baselines.differences import (
 from edgetrain.sdk.simulation.baselines.recipes import choose_alone, list_pooled
 from edgetrain.sdk.simulation.baselines.training import Recipe, SideRuns
 from edgetrain.sdk.simulation.joined_sums import join_examples
-from edgetrain.server.rounds.best_round import TEST_HALF
 from edgetrain.server.rounds.evaluate_model import Examples, adapt_norm_statistics, select_rows
 
 #: The most clients that train alone, with a table and with anything else; and the most whose test sets are added up.
@@ -125,8 +125,6 @@ class Rows:
         self._index = side.index
         self._members = {member.client: member for member in side.index.clients}
         self._tests = [test for test in side.index.client_tests if test.client in self._members]
-        # If half of the test set has chosen the run's round, only the other half gives the metrics.
-        self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
         self.is_personal = side.run.client.is_personal and bool(self._tests)
         #: By client: the model that was trained alone, and the personal model.
         #: Only a learner's are kept, because they are small, and are needed again for a larger sample.
@@ -188,7 +186,7 @@ class Rows:
         test = self._test_set
         # If whole clients are the test set, each row has its client's number, and a client's rows stay in one group.
         # Otherwise the rows are dealt out in turn.
-        owners = self._index.test_row_clients[self._test_part]
+        owners = self._side.test_rows.clients
         groups = np.unique(owners, return_inverse=True)[1] if owners else np.arange(len(test[0]))
         row = compare_tallies(self._spec, self._tally(program, model, self._weights, test, groups % GROUPS))
         # Tallies only approximate AUC and average precision, and have no room for some metrics.
@@ -322,7 +320,7 @@ class Rows:
 
     def _tally_others(self, model: Tensors, client: str) -> list[Tally]:
         """Measure a client's own model on the other clients' rows of the test set, if there are any."""
-        is_other = np.array(self._index.test_row_owners[self._test_part]) != client
+        is_other = np.array(self._side.test_rows.owners) != client
         if not is_other.any():
             return []
         return [tally_of(self._side.program, model, *select_rows(self._test_set, is_other))]
@@ -443,7 +441,7 @@ class Rows:
     def _mark_validation(self) -> Array:
         """Return which of the pooled training examples are held out to choose a recipe.
 
-        They are chosen as the test set was: whole clients, each client's last examples, or random ones.
+        They are chosen as the test set was: whole clients, each client's last examples, or random sources.
         """
         sizes = [member.num_examples for member in self._index.clients]
         rng = np.random.default_rng(self._run.input.seed)
@@ -451,7 +449,9 @@ class Rows:
             return np.repeat(rng.permutation(len(sizes)) % VALIDATION == 0, sizes)
         if (self._index.source.get("hold_out") or {}).get("last"):
             return np.concatenate([np.arange(size) >= size - size // VALIDATION for size in sizes])
-        return np.asarray(rng.permutation(sum(sizes)) % VALIDATION == 0)
+        sources = self._side.read_training_sources()
+        places = np.arange(sum(sizes)) if sources is None else number_sources(sources)[1]
+        return np.asarray(rng.permutation(places.max() + 1)[places] % VALIDATION == 0)
 
     def _sample(self, tests: Sequence[ClientData], most: int) -> Sequence[ClientData]:
         # The round number is always 0, so a larger sample of the same clients contains a smaller one.

@@ -9,12 +9,15 @@ import tempfile
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import (
+    SOURCES,
     ClientBatch,
     ClientData,
     ClientSettings,
@@ -34,6 +37,7 @@ from edgetrain.sdk.data.task_data import store_part
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, HoldingCache, SharedStores, folder_stores, join_batches
 from edgetrain.sdk.simulation.tidying import TidyFolder
 from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples, select_rows
+from edgetrain.server.rounds.reported_rows import ReportedRows, find_reported_rows
 from edgetrain.server.rounds.run_loop import train_round
 from edgetrain.server.rounds.shared import RoundStores, read_run_index
 from edgetrain.server.rounds.start_run import locate_first_weights
@@ -82,9 +86,24 @@ class SideRuns:
         """Return the weights with which the run has begun."""
         return weights.decode(self._first)
 
-    def read(self, member: ClientData) -> Examples:
-        """Return a client's training or test examples, as `program` takes them."""
-        return self._convert(read_client_examples(self._stores, self.program, member))
+    @cached_property
+    def test_rows(self) -> ReportedRows:
+        """Which rows of the test set `read_test` returns, and their clients."""
+        return find_reported_rows(self._stores, self.run, self.index)
+
+    def read(self, member: ClientData, *, with_sources: bool = False) -> Examples:
+        """Return a client's training or test examples, as `program` takes them, and if asked with their sources."""
+        return self._convert(read_client_examples(self._stores, self.program, member, with_sources=with_sources))
+
+    def read_training_sources(self) -> Array | None:
+        """Return the source of each training example, client after client, or None if they have none."""
+        parts = []
+        for member in self.index.clients:
+            _, y = read_client_examples(self._stores, self.program, member, with_sources=True)
+            if SOURCES not in y:
+                return None
+            parts.append(y[SOURCES].copy())  # a view would keep the whole file in memory
+        return np.concatenate(parts)
 
     def read_test(self) -> Examples:
         """Return the examples whose metrics the run reports, as `program` takes them."""
