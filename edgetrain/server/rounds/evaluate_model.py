@@ -229,7 +229,7 @@ def _record_final_quality(
             x, y = read_test_examples(stores, program, run, index)
             # Both have an entry for each test row, or are empty. `clients` has numbers, and is set only if whole
             # clients are held out as the test set. `owners` has the name of each row's client.
-            _, clients, owners = find_reported_rows(stores, run, index)
+            _, clients, owners = find_reported_rows(stores, program.spec, run, index)
             assessment = assess_on(
                 program,
                 read_published_weights(stores, evaluated),
@@ -249,12 +249,12 @@ def _record_final_quality(
             # The results by client are those measured here, or else those that sites have reported.
             rank_evaluations(evaluated.clients or (reported or evaluated).clients)
         )
-        shown = _prepare_for_publishing(stores, assessment, run, index)
+        shown = _prepare_for_publishing(stores, spec, assessment, run, index)
         write_record(stores.runs, key, RunQuality(quality=with_lacking_classes(shown, run, index, spec)))
 
 
 def _prepare_for_publishing(
-    stores: RoundStores, assessment: Assessment, run: RunRecord, index: DataIndex
+    stores: RoundStores, spec: TaskSpec, assessment: Assessment, run: RunRecord, index: DataIndex
 ) -> Assessment:
     """Remove what a private run must not show, and number the worst examples as in the whole test set."""
     if run.is_protected:
@@ -262,7 +262,7 @@ def _prepare_for_publishing(
         assessment = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
     if run.divides_test_set:
         # `rows[i]` is the row in the whole test set of the measured half's example `i`.
-        rows = np.flatnonzero(find_reported_rows(stores, run, index).mask).tolist()
+        rows = np.flatnonzero(find_reported_rows(stores, spec, run, index).mask).tolist()
         worst = tuple(example.model_copy(update={"row": rows[example.row]}) for example in assessment.worst)
         assessment = assessment.model_copy(update={"worst": worst})
     return assessment
@@ -486,7 +486,11 @@ def _choose_detector_thresholds(
 def read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
     """Read the examples whose metrics the run reports."""
     examples = _decode_examples(program, read_test_set(stores, index.test))
-    return select_rows(examples, find_reported_rows(stores, run, index).mask) if run.divides_test_set else examples
+    return (
+        select_rows(examples, find_reported_rows(stores, program.spec, run, index).mask)
+        if run.divides_test_set
+        else examples
+    )
 
 
 def _read_validation(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
@@ -494,7 +498,7 @@ def _read_validation(stores: RoundStores, program: Program, run: RunRecord, inde
     if index.validation is not None:
         return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
     examples = _decode_examples(program, read_test_set(stores, index.test))
-    return select_rows(examples, ~find_reported_rows(stores, run, index).mask)
+    return select_rows(examples, ~find_reported_rows(stores, program.spec, run, index).mask)
 
 
 def select_rows(examples: Examples, rows: slice | npt.NDArray[Any]) -> Examples:

@@ -12,7 +12,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.source_folds import deal_sources, find_classes
-from edgetrain.contracts import SOURCES, DataIndex, RunRecord
+from edgetrain.contracts import SOURCES, DataIndex, RunRecord, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.server.rounds.shared import RoundStores, read_test_set
 
@@ -27,13 +27,13 @@ class ReportedRows(NamedTuple):
     owners: Sequence[str]
 
 
-def find_reported_rows(stores: RoundStores, run: RunRecord, index: DataIndex) -> ReportedRows:
+def find_reported_rows(stores: RoundStores, spec: TaskSpec, run: RunRecord, index: DataIndex) -> ReportedRows:
     """Return the rows whose metrics the run reports."""
     mask = np.ones(index.test_examples, np.bool_)
     if run.divides_test_set:
         tensors = weights.decode_as_views(read_test_set(stores, index.test))
         clients = index.test_row_clients if run.divides_test_clients else ()
-        mask = mark_reported_half(tensors["y"], tensors.get(SOURCES), clients)
+        mask = mark_reported_half(tensors[spec.y[0].name], tensors.get(SOURCES), clients)
     return ReportedRows(mask, (*compress(index.test_row_clients, mask),), (*compress(index.test_row_owners, mask),))
 
 

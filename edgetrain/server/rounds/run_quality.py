@@ -127,7 +127,7 @@ def _measure_in_cloud(
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
     labels = model.spec.labels
-    rows = find_reported_rows(stores, run, index)
+    rows = find_reported_rows(stores, model.spec, run, index)
     # A mask would copy all images.
     part = rows.mask if run.divides_test_set else ALL_ROWS
     detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)

@@ -89,7 +89,7 @@ class SideRuns:
     @cached_property
     def test_rows(self) -> ReportedRows:
         """Which rows of the test set `read_test` returns, and their clients."""
-        return find_reported_rows(self._stores, self.run, self.index)
+        return find_reported_rows(self._stores, self.spec, self.run, self.index)
 
     def read(self, member: ClientData, *, with_sources: bool = False) -> Examples:
         """Return a client's training or test examples, as `program` takes them, and if asked with their sources."""
