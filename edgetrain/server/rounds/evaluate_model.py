@@ -42,6 +42,7 @@ from edgetrain.contracts import (
     RunPosition,
     RunRecord,
     RunRow,
+    TaskSpec,
 )
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.results import RunQuality, add_caveats
