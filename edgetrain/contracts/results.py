@@ -8,7 +8,7 @@ from typing import Annotated, Literal, TypeVar, cast
 
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.base import Contract
-from edgetrain.contracts.quality import Quality, SeenPicture
+from edgetrain.contracts.quality import Findings, Quality, SeenPicture
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 
 #: The results of a model of any kind. Both classes have `tested_by`, `caveats`, `classes`, `by_client`,
@@ -21,6 +21,12 @@ ResultsT = TypeVar("ResultsT", bound=ModelResults)
 def add_caveats(results: ResultsT, caveats: Sequence[str]) -> ResultsT:
     """Return a model's results with more caveats, each once."""
     return cast("ResultsT", results.model_copy(update={"caveats": tuple(dict.fromkeys((*results.caveats, *caveats)))}))
+
+
+def find_effective(results: ModelResults | Findings | None) -> float | None:
+    """Return how many independent examples a test is worth, or None if its examples have no sources or weights."""
+    counts = results.test if isinstance(results, Quality) else results
+    return None if counts is None else counts.effective_examples
 
 
 #: The sample of a data set that has the images of a report.

@@ -20,11 +20,22 @@ class FoundExamples(Contract):
     # they count the class's objects and those that it detected.
     examples: int = Field(ge=1)
     right: int = Field(ge=0)
+    worth: float = Field(
+        default=1,
+        gt=0,
+        exclude_if=lambda worth: worth == 1,
+        description="How many independent examples one of them is worth. Below 1 if they share sources.",
+    )
 
     @property
     def recall(self) -> float:
         """Return the share that was found."""
         return self.right / self.examples
+
+    @property
+    def independent_finds(self) -> float:
+        """Return how many independent examples those that were found are worth."""
+        return self.right * self.worth
 
 
 class TrainingData(Contract):
@@ -40,14 +51,20 @@ class TrainingData(Contract):
 class Yardstick(Contract):
     """The results and the training data of a version, or the best that a series of versions has reliably had."""
 
-    # The metrics by name. `test_examples` and `deviation`, a standard deviation, give how far they may be off by
+    # The metrics by name. `independent_examples` and `deviation`, a standard deviation, give how far they may be off by
     # chance.
     metrics: dict[str, float] = Field(default={})
     test_examples: int = Field(default=0, description="0 if it is unknown.")
+    effective_examples: float | None = optional("How many independent ones these are worth, if they have sources.")
     deviation: float = Field(default=0, description="Of the noise that sites have added to `metrics`.")
     # By the name of the class.
     classes: dict[str, FoundExamples] = Field(default={})
     training: TrainingData = Field(default_factory=TrainingData)
+
+    @property
+    def independent_examples(self) -> float:
+        """Return the size of the test set as far as chance is concerned; 0 if it is unknown."""
+        return self.effective_examples or self.test_examples
 
 
 class ReleaseTerms(Contract):

@@ -14,6 +14,7 @@ from typing import Final
 from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
+from edgetrain.contracts.results import find_effective
 from edgetrain.models.evaluation.comparison import is_worse
 
 #: The margins on very many examples: the difference for most metrics, and the fraction for an error with a unit.
@@ -22,14 +23,14 @@ ERROR_MARGIN: Final = 0.15
 PLACES: Final = {"sites": "at sites", "devices": "on devices"}
 
 
-def estimate_chance(examples: int, deviation: float = 0) -> float:
-    """Return how far chance may move a result on this many examples, with noise of this standard deviation."""
+def estimate_chance(examples: float, deviation: float = 0) -> float:
+    """Return how far chance may move a result on this many independent examples, with noise of this deviation."""
     # A share has a standard error of at most 0.5 / sqrt(examples), so both terms are two standard deviations.
     return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
 
 
-def compute_margin(metric: str, examples: int, deviation: float = 0) -> float:
-    """Return the margin for `is_worse` beyond which a result is clearly worse."""
+def compute_margin(metric: str, examples: float, deviation: float = 0) -> float:
+    """Return the margin for `is_worse` beyond which a result on so many independent examples is clearly worse."""
     facts = metric_of(metric)
     # `is_error` means that lower values are better, and `is_share` that they are from 0 to 1.
     margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
@@ -52,7 +53,8 @@ def judge_worsening(
     constant = evaluation.baseline.get(metric)
     # The noise of the two results is independent, so their variances add.
     deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
-    margin = compute_margin(metric, evaluation.examples, deviation)
+    effective = find_effective(evaluation.verdict.quality or evaluation.verdict.assessment)
+    margin = compute_margin(metric, effective or evaluation.examples, deviation)
     place = PLACES.get(evaluation.tested_by, "in the cloud")
     result = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
     if expected is not None and is_worse(metric, value, expected, margin):

@@ -13,14 +13,14 @@ from edgetrain.contracts import DataIndex
 from edgetrain.contracts.assessment import Assessment, ClassCounts
 from edgetrain.contracts.metrics import BASELINES, choose_shared_score, metric_of
 from edgetrain.contracts.quality import BoxCounts
-from edgetrain.contracts.results import ModelResults
+from edgetrain.contracts.results import ModelResults, find_effective
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.worsening import estimate_chance
 
 #: The most classes of a yardstick that is stored or sent.
 MAX_CLASSES: Final = 100
-#: A class is expected of all later versions once this many of its examples were found. Fewer may be luck.
+#: A class is expected of all later versions once this many independent examples were found. Fewer may be luck.
 MIN_LASTING_FINDS: Final = 10
 
 
@@ -32,19 +32,35 @@ def make_yardstick(metrics: Mapping[str, float], results: ModelResults | None, t
         return Yardstick(metrics=model_metrics, training=training)
     # A detector's results are not an `Assessment`, and count images.
     examples = results.examples if isinstance(results, Assessment) else results.test.pictures
+    effective = find_effective(results)
     return Yardstick(
-        metrics=model_metrics, test_examples=examples, classes=count_finds(results.classes), training=training
+        metrics=model_metrics,
+        test_examples=examples,
+        effective_examples=effective,
+        classes=count_finds(results.classes, examples, effective),
+        training=training,
     )
 
 
-def count_finds(classes: Mapping[str, ClassCounts | BoxCounts]) -> dict[str, FoundExamples]:
-    """Return what a classifier or a detector has found of each class that has test examples."""
+def count_finds(
+    classes: Mapping[str, ClassCounts | BoxCounts], tested: int, effective: float | None
+) -> dict[str, FoundExamples]:
+    """Return what a classifier or a detector has found of each class that has test examples.
+
+    All `tested` examples are worth `effective` independent ones, unless that is None.
+    """
+    worth = compute_worth(tested, effective)
     found = {}
     for name, counts in classes.items():
         examples = counts.examples if isinstance(counts, ClassCounts) else counts.objects
         if examples:
-            found[name] = FoundExamples(examples=examples, right=counts.right)
+            found[name] = FoundExamples(examples=examples, right=counts.right, worth=worth)
     return found
+
+
+def compute_worth(examples: int, effective: float | None) -> float:
+    """Return how many independent examples one of these is worth."""
+    return effective / examples if effective and effective < examples else 1
 
 
 def count_imported(index: DataIndex) -> TrainingData:
@@ -88,7 +104,7 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
     # The metrics are taken whole from one of the two. The classes and the amount of data are raised one by one.
     classes = dict(old.classes)
     for name, found in new.classes.items():
-        if found.right >= MIN_LASTING_FINDS:
+        if found.independent_finds >= MIN_LASTING_FINDS:
             classes[name] = max(classes.get(name, found), found, key=_compute_sure_recall)
     examples = max(old.training.min_examples, new.training.min_examples)
     clients = max(old.training.clients, new.training.clients)
@@ -99,7 +115,8 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
 
 def _discount_chance(yardstick: Yardstick) -> Yardstick:
     """Return a yardstick whose metrics are worse by as much as chance may have improved them, if that is known."""
-    chance = estimate_chance(yardstick.test_examples, yardstick.deviation) if yardstick.test_examples else 0
+    examples = yardstick.independent_examples
+    chance = estimate_chance(examples, yardstick.deviation) if examples else 0
     # An error has the unit of what is predicted, so its chance is a fraction of its value.
     metrics = {
         name: value + chance * abs(value) if metric_of(name).is_error else value - chance
@@ -110,4 +127,4 @@ def _discount_chance(yardstick: Yardstick) -> Yardstick:
 
 def _compute_sure_recall(found: FoundExamples) -> float:
     """Return a class's recall, less what chance may have added on so few examples."""
-    return found.recall - 1 / sqrt(found.examples)
+    return found.recall - 1 / sqrt(found.examples * found.worth)

@@ -20,7 +20,7 @@ from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.contracts.probabilities import WEIGHTS_OF
-from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.results import RunQuality, find_effective
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
 from edgetrain.models.evaluation.verdicts import is_private, read_quality_of
 from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
@@ -75,14 +75,22 @@ def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: Reporte
         own = own.model_copy(update={"deviation": measured.deviation or 0})
     # For a class that both have, the published counts win.
     classes = count_reported_finds(measured) | own.classes
-    return own.model_copy(update={"test_examples": own.test_examples or measured.examples, "classes": classes})
+    if not own.test_examples:
+        size = {"test_examples": measured.examples, "effective_examples": find_reported_effective(measured)}
+        own = own.model_copy(update=size)
+    return own.model_copy(update={"classes": classes})
+
+
+def find_reported_effective(reported: ReportedRound) -> float | None:
+    """Return how many independent examples a measurement is worth, or None if they have no sources or weights."""
+    return find_effective(reported.assessment or reported.findings)
 
 
 def count_reported_finds(reported: ReportedRound) -> dict[str, FoundExamples]:
     """Return what a measurement has found of each class, as far as it has counted that."""
     # A detector has `findings`, and any other model an `assessment`.
     counts = reported.assessment or reported.findings
-    return {} if counts is None else count_finds(counts.classes)
+    return {} if counts is None else count_finds(counts.classes, reported.examples, find_effective(counts))
 
 
 def read_client_results(

@@ -28,6 +28,8 @@ class Scores:
     obstacle: str | None = None
     #: The number of test examples. It matters only to a caller that gives the gate `min_examples`.
     examples: int = 0
+    #: How many independent ones they are worth, if they have sources or weights. It then takes their place.
+    effective_examples: float | None = None
     #: The standard deviation of the noise in the difference between the two results.
     deviation: float = 0
     #: Sentences that say why the comparison may be unfair. They are shown, and decide nothing.

@@ -37,8 +37,8 @@ def decide_going_live(
         today: The results of the new and the live version on the same examples, or why there are none.
         margin: How much worse than the live version the new one may be. If the metric is an error, the margin is a
             fraction of that error. Only a central training has one, because it is an option of its input.
-        min_examples: With fewer test examples, a person decides. It is given if the results come from runs that only
-            measure, because the number then depends on which clients have answered, and on what they have on that day.
+        min_examples: With fewer independent test examples, a person decides. It is given if the results come from runs
+            that only measure, because the number then depends on which clients have answered, and on their data.
         is_change_accepted: The user's answer to a change of interface. Without one, a change passes unless the new
             version would refuse input that the live version takes.
         track_record: If given, winning today is not enough: the version must also keep up with earlier ones. It is

@@ -25,6 +25,7 @@ from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.comparison.evidence import (
     EvidenceStores,
     count_reported_finds,
+    find_reported_effective,
     read_client_results,
     read_yardstick,
 )
@@ -38,7 +39,7 @@ from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.server.validation.places import WORDS
 from edgetrain.storage.base import read_record
 
-#: With fewer test examples of all clients together, a person has to decide.
+#: With fewer independent test examples of all clients together, a person has to decide.
 MIN_COMPARED_EXAMPLES: Final = 20
 
 
@@ -153,6 +154,7 @@ def _read_scores(stores: EvidenceStores, pair: VersionPair, results: Results, ca
         scores,
         live_version=live.version,
         examples=new.examples,
+        effective_examples=min(filter(None, map(find_reported_effective, (new, results.live))), default=None),
         # `deviation` is the standard deviation of the noise that sites may add to metrics for privacy. The two noises
         # are independent, so their variances add up.
         deviation=hypot(new.deviation or 0, results.live.deviation or 0),

@@ -10,7 +10,7 @@ A *constant box* is a detector's baseline, which answers every image with the sa
 
 from typing import Final
 
-from edgetrain.common.text.figures import format_decimal
+from edgetrain.common.text.figures import counted, format_decimal
 from edgetrain.contracts import metric_of
 from edgetrain.models.evaluation.comparison import allows_change, explain_missing_score, is_worse
 from edgetrain.models.evaluation.score_notes import explain_score
@@ -47,7 +47,7 @@ def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_
             that decides. `change` says how the versions' inputs and answers differ, if they do.
         margin: How much worse than the live version the new one may be. For an error, it is a fraction of the live
             version's.
-        min_examples: With fewer test examples, a person decides.
+        min_examples: With fewer independent test examples, a person decides.
         is_change_accepted: The user's answer to such a change. With None, it passes unless the new version would refuse
             input that the live one takes.
     """
@@ -102,6 +102,11 @@ def _explain_chance(scores: Scores, metric: str, min_examples: int) -> str | Non
     both = f"{metric} {format_decimal(value)} and {format_decimal(live_value)}"
     if scores.examples < min_examples:
         return f"{both} rest on {scores.examples} examples, fewer than {min_examples}"
+    if scores.effective_examples is not None and scores.effective_examples < min_examples:
+        return (
+            f"{both} rest on {scores.examples:,} examples that are worth only "
+            f"{counted(int(scores.effective_examples), 'independent one')}, fewer than {min_examples}"
+        )
     # `deviation` is that of the noise which sites have added for privacy, and 0 without any.
     if abs(value - live_value) < MIN_NOISY_DIFFERENCE * scores.deviation:
         return f"the sites' noise hides the difference between {both}"

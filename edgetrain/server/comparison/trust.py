@@ -22,13 +22,13 @@ from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Yardstick
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.worsening import compute_margin
-from edgetrain.models.evaluation.yardsticks import find_shared_metric
+from edgetrain.models.evaluation.yardsticks import compute_worth, find_shared_metric
 from edgetrain.server.comparison.decision import Decision, Reason
 from edgetrain.server.comparison.facts import TrackRecord
 
 #: A version may lack this share of its predecessors' clients or examples.
 MAX_LACKING_SHARE: Final = 0.25
-#: A version knows a class if it finds this many of its test examples.
+#: A version knows a class if it finds this many independent test examples of it.
 MIN_FINDS: Final = 5
 #: A known class is lost if none of its examples is found. It is also lost if its recall is below this share of the
 #: earlier one, and at the same time its finds are this many standard deviations fewer than expected.
@@ -47,7 +47,8 @@ def judge_track_record(record: TrackRecord, today: Decision) -> Decision:
     if not doubts and today.is_good_enough:
         return today
     hint = ""
-    if (client := _find_disagreeing_client(record.by_client)) is not None:
+    worth = compute_worth(record.own.test_examples, record.own.effective_examples)
+    if (client := _find_disagreeing_client(record.by_client, worth)) is not None:
         hint = f". Check the labels of {client}, which disagree with the model clearly more than those of the others"
     if not doubts:
         return replace(today, why=today.why + hint)
@@ -97,7 +98,7 @@ def _explain_lower_result(new: Yardstick, old: Yardstick, whose: str) -> str | N
     if (metric := find_shared_metric(new, old)) is None:
         return None
     # The smaller test set leaves more to chance. An unknown size is 0, and if both are unknown, the margin is widest.
-    examples = min(filter(None, (new.test_examples, old.test_examples)), default=1)
+    examples = min(filter(None, (new.independent_examples, old.independent_examples)), default=1)
     # `deviation` is that of the noise which sites have added to a result. The two noises are independent.
     margin = compute_margin(metric, examples, hypot(new.deviation, old.deviation))
     if not is_worse(metric, new.metrics[metric], old.metrics[metric], margin):
@@ -143,20 +144,21 @@ def _compare_finds(new: Mapping[str, FoundExamples], old: Mapping[str, FoundExam
     """Return the classes that `old` knows and `new` does not. Without counts by class, none is known to be lost."""
     if not new:
         return set()
-    return {name for name, known in old.items() if known.right >= MIN_FINDS and _is_lost(new.get(name), known)}
+    known = {name: found for name, found in old.items() if found.independent_finds >= MIN_FINDS}
+    return {name for name in known if _is_lost(new.get(name), known[name])}
 
 
 def _is_lost(found: FoundExamples | None, known: FoundExamples) -> bool:
     """Return whether a class is found not at all, or far less often than its earlier recall predicts."""
     if found is None or not found.right:
         return True
-    expected = known.recall * found.examples
+    expected = known.recall * found.examples * found.worth
     # The standard deviation of a count is at most the root of its mean.
-    return found.right < min(MIN_KEPT_RECALL * expected, expected - MIN_LOST_DEVIATIONS * sqrt(expected))
+    return found.independent_finds < min(MIN_KEPT_RECALL * expected, expected - MIN_LOST_DEVIATIONS * sqrt(expected))
 
 
-def _find_disagreeing_client(results: ClientResults | None) -> str | None:
-    """Return the weakest client whose result is clearly worse than the usual one."""
+def _find_disagreeing_client(results: ClientResults | None, worth: float) -> str | None:
+    """Return the weakest client whose result is clearly worse than the usual one. An example counts as `worth`."""
     if results is None:
         return None
     usual = results.p50
@@ -165,6 +167,6 @@ def _find_disagreeing_client(results: ClientResults | None) -> str | None:
     if len(results.weakest) == results.clients:
         usual = median(one.value for one in results.weakest[1:])
     for one in results.weakest:
-        if is_worse(results.metric, one.value, usual, compute_margin(results.metric, one.examples)):
+        if is_worse(results.metric, one.value, usual, compute_margin(results.metric, one.examples * worth)):
             return one.client
     return None
