@@ -14,6 +14,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.scoring import average_precision
@@ -28,9 +29,9 @@ MAX_GRID_STEPS: Final = 10
 HIT: Final = 0.5
 
 
-def constant_metrics(objects: Objects, labels: tuple[str, ...]) -> dict[str, float]:
+def constant_metrics(objects: Objects, labels: tuple[str, ...], weights: Array | None = None) -> dict[str, float]:
     """Return the AP50 of a constant box on images with these objects [images, rows, 6], as a metric."""
-    return {CONSTANT_AP50: average_precision(constant_boxes(objects), objects, labels)["ap50"]}
+    return {CONSTANT_AP50: average_precision(constant_boxes(objects), objects, labels, weights)["ap50"]}
 
 
 def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:

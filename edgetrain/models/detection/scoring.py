@@ -18,17 +18,20 @@ group of objects: it does not count as an object, and detections in it are neith
 import contextlib
 import io
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array
 from edgetrain.models.detection.detections import Detection
 
 #: The tool expects pixels: every image is treated as a square of this size.
 SIDE: Final = 1000.0
+#: The recalls at which COCO takes the precision.
+RECALLS: Final = np.linspace(0, 1, 101)
 
 
 @dataclass(frozen=True)
@@ -36,13 +39,15 @@ class Matches:
     """The detections of one class in all images, with their `scores` [detections], and the number of its `objects`.
 
     `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95. A detection in a crowd is
-    neither.
+    neither. `images` has the number of each detection's image, and `object_images` that of each object's.
     """
 
     scores: npt.NDArray[np.float64]
     right: npt.NDArray[np.bool_]
     wrong: npt.NDArray[np.bool_]
     objects: int
+    images: Array
+    object_images: Array
 
 
 def matches_of(
@@ -61,7 +66,13 @@ def matches_of(
             for name in ("dtScores", "dtMatches", "dtIgnore", "gtIgnore")
         )
         counted = ignored == 0
-        matches[label] = Matches(scores, counted & (matched > 0), counted & (matched == 0), int((crowds == 0).sum()))
+        numbers = [case["image_id"] for case in class_cases]
+        images, object_images = (
+            np.repeat(numbers, [len(case[name]) for case in class_cases]) for name in ("dtScores", "gtIgnore")
+        )
+        is_object = crowds == 0
+        right, wrong = counted & (matched > 0), counted & (matched == 0)
+        matches[label] = Matches(scores, right, wrong, int(is_object.sum()), images, object_images[is_object])
     return matches
 
 
@@ -79,13 +90,18 @@ def errors_by_image(
 
 
 def average_precision(
-    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+    detected: Sequence[Sequence[Detection]],
+    objects: npt.NDArray[np.float32],
+    labels: Sequence[str],
+    weights: Array | None = None,
 ) -> dict[str, float]:
     """Return `ap50` and `ap`, averaged over the classes that have objects.
 
     `ap50` is the average precision at an overlap of one half, and `ap` its mean over the overlaps from 0.5 to 0.95. If
-    there are no objects at all, both are 0.
+    there are no objects at all, both are 0. `weights` has a sample weight for each image.
     """
+    if weights is not None:
+        return weigh_precision(matches_of(detected, objects, labels), weights)
     # The tool's last two axes are the range of the objects' areas, and the limit on the detections in an image.
     # `_evaluated` leaves only one of each.
     by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
@@ -96,10 +112,37 @@ def average_precision(
     return {"ap50": float(present[0].mean()), "ap": float(present.mean())}
 
 
+def weigh_precision(matches: Mapping[int, Matches], weights: Array) -> dict[str, float]:
+    """Return what `average_precision` would if each image were repeated by its weight. COCO's tool takes no weights."""
+    present = [one for one in matches.values() if weights[one.object_images].any()]
+    if not present:
+        return {"ap50": 0.0, "ap": 0.0}
+    by_overlap = np.mean([_weigh_class(one, weights) for one in present], axis=0)
+    return {"ap50": float(by_overlap[0]), "ap": float(by_overlap.mean())}
+
+
+def _weigh_class(matches: Matches, weights: Array) -> list[float]:
+    """Return a class's average precision at each overlap: the mean of the best precision from each of `RECALLS` on."""
+    order = np.argsort(-matches.scores, kind="stable")
+    factors = weights[matches.images[order]].astype(np.float64)
+    right, wrong = ((flags[:, order] * factors).cumsum(1) for flags in (matches.right, matches.wrong))
+    # The last column is the precision of recalls that are never reached.
+    precisions = np.pad(right / np.maximum(right + wrong, np.spacing(0)), ((0, 0), (0, 1)))
+    best = np.maximum.accumulate(precisions[:, ::-1], axis=1)[:, ::-1]
+    recalls = right / weights[matches.object_images].sum(dtype=np.float64)
+    return [float(row[np.searchsorted(reached, RECALLS)].mean()) for row, reached in zip(best, recalls, strict=True)]
+
+
 def precision_by_class(
-    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+    detected: Sequence[Sequence[Detection]],
+    objects: npt.NDArray[np.float32],
+    labels: Sequence[str],
+    weights: Array | None = None,
 ) -> dict[str, float]:
     """Return `ap50` of each class that occurs, by its label."""
+    if weights is not None:
+        matches = sorted(matches_of(detected, objects, labels).items())
+        return {labels[at]: _weigh_class(one, weights)[0] for at, one in matches if weights[one.object_images].any()}
     # [recalls, classes], at the overlap of one half.
     by_class = _evaluated(detected, objects, labels).eval["precision"][0, :, :, 0, -1]
     return {

@@ -48,6 +48,8 @@ def with_statistics_of(
     names = program.spec.statistics
     if not names:
         return dict(weights)
+    # Sample weights change no statistic, and a test set may have them although the program takes none.
+    labels = {tensor.name: y[tensor.name] for tensor in program.spec.y}
     # The seed is fixed, so that the result can be repeated. `program_batch` is the most rows that the program takes at
     # once; a step on more rows is computed in batches of that size.
     rows = np.random.default_rng(0).permutation(len(x))[: MAX_BATCHES * program.spec.program_batch]
@@ -56,7 +58,7 @@ def with_statistics_of(
         """Return the weights after one step on these rows, starting from these statistics."""
         try:
             # The list has one step, as its rows and its learning rate. With a rate of 0, only the statistics change.
-            return program.train_on({**weights, **start}, x, y, ClientSettings(), [(few, 0.0)]).weights
+            return program.train_on({**weights, **start}, x, labels, ClientSettings(), [(few, 0.0)]).weights
         except TrainingFailed as error:
             raise ModelDiverged(f"the statistics of {len(x)} examples cannot be computed: {error}") from error
 

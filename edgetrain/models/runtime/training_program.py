@@ -295,8 +295,12 @@ class TrainingProgram:
             self._spare = kind, optimizer
         return optimizer
 
-    def loss(self, weights: Mapping[str, Float32], x: Float32, y: Mapping[str, Array]) -> float:
-        """Return the mean loss over the examples, without training and without the weights of classes and examples.
+    def loss(
+        self, weights: Mapping[str, Float32], x: Float32, y: Mapping[str, Array], sample_weight: Array | None = None
+    ) -> float:
+        """Return the mean loss over the examples, without training and without the weights of classes.
+
+        `sample_weight` has a weight for each label, with 0 for padding. It applies if the program is `weighted`.
 
         Raises:
             DataInvalid: see `train`.
@@ -306,7 +310,9 @@ class TrainingProgram:
         seen = self._features.of(x)
         step = self.spec.program_batch
         total = 0.0
-        if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
+        if sample_weight is not None and self.spec.weighted:
+            y[SAMPLE_WEIGHT] = (sample_weight / sample_weight.mean()).astype(np.float32)
+        elif (weighting := self._weighting(x, y, None, is_training=False)) is not None:
             y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
         batches_of_rows = np.split(np.arange(len(x)), range(step, len(x), step))
         losses = self._engine.losses(((seen(rows), _rows(y, rows)) for rows in batches_of_rows), self._draws)

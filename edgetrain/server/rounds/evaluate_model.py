@@ -29,6 +29,7 @@ import numpy.typing as npt
 from edgetrain import keys, limits
 from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import (
+    SAMPLE_WEIGHT,
     ClientData,
     ClientEvaluation,
     ClosedRound,
@@ -70,8 +71,9 @@ from edgetrain.models.runtime.metrics.tallies import (
     tally_of,
 )
 from edgetrain.models.runtime.norm_statistics import with_statistics_of
-from edgetrain.models.runtime.own_data import Inputs, OwnData, after_round, as_array
+from edgetrain.models.runtime.own_data import Inputs, after_round, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.runtime.stored_examples import decode_examples
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.rounds.best_round import choose_best_round
@@ -332,7 +334,8 @@ def _evaluate_round(
         metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
         if program.spec.kind == "detection":
             # The baseline for a detector: the score of always answering the same box.
-            metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
+            y = examples[1]
+            metrics |= constant_metrics(y[program.spec.y[0].name], program.spec.labels, y.get(SAMPLE_WEIGHT))
     best = None
     if run.input.keep == "best":
         validation = metrics_on(program, model, *_read_validation(stores, program, run, index), only_defined=True)
@@ -486,7 +489,7 @@ def _choose_detector_thresholds(
 
 def read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
     """Read the examples whose metrics the run reports."""
-    examples = _decode_examples(program, read_test_set(stores, index.test))
+    examples = decode_examples(program.spec, read_test_set(stores, index.test))
     return (
         select_rows(examples, find_reported_rows(stores, program.spec, run, index).mask)
         if run.divides_test_set
@@ -498,7 +501,7 @@ def _read_validation(stores: RoundStores, program: Program, run: RunRecord, inde
     """Read the examples that choose the best round."""
     if index.validation is not None:
         return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
-    examples = _decode_examples(program, read_test_set(stores, index.test))
+    examples = decode_examples(program.spec, read_test_set(stores, index.test))
     return select_rows(examples, ~find_reported_rows(stores, program.spec, run, index).mask)
 
 
@@ -510,18 +513,7 @@ def select_rows(examples: Examples, rows: slice | npt.NDArray[Any]) -> Examples:
 
 def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
     """Read the file of examples under `key`, verify its checksum, and decode it."""
-    return _decode_examples(program, read_verified(data, key, sha256))
-
-
-def _decode_examples(program: Program, body: bytes) -> Examples:
-    """Decode stored examples into inputs and targets by name.
-
-    A task that reads its own data has no separate targets.
-    """
-    if program.spec.reads_own_data:
-        return OwnData.decoded(body), {}
-    tensors = weights.decode_as_views(body)
-    return tensors["x"], {spec.name: tensors[spec.name] for spec in program.spec.y}
+    return decode_examples(program.spec, read_verified(data, key, sha256))
 
 
 def adapt_norm_statistics(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:

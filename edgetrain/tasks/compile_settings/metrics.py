@@ -118,7 +118,7 @@ def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, Weig
 def _list_metrics(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
     """Yield each metric with the position of its output.
 
-    Test examples have no weights, so weighted metrics are plain ones.
+    Sample weights count in every metric, so Keras's two lists of metrics are treated alike.
     """
     for given in measured_with(model):
         by_output = outputs.for_each(given or None, "metrics") if len(outputs.names) > 1 else [given]

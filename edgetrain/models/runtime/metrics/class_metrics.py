@@ -25,9 +25,11 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Float64
 from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts.metrics import TOP
+from edgetrain.models.runtime.metrics.number_metrics import Weights, average_rows
 
 Flags = npt.NDArray[np.bool_]
-Counts = npt.NDArray[np.int64]
+#: Whole numbers, or sums of weights.
+Counts = npt.NDArray[Any]
 # Keras's constant, which keeps probabilities away from 0 and 1.
 EPSILON: Final = 1e-7
 
@@ -44,6 +46,7 @@ class Answers:
             Otherwise such a label counts as 0, if it occurs in the truth or in the predictions.
         thresholds: the decision threshold of each class; without them the most likely class is predicted.
         choices: predictions [examples, labels] that were made already, and do not follow from these logits.
+        weights: each example's sample weight, which is positive.
     """
 
     given: npt.NDArray[Any]
@@ -51,6 +54,7 @@ class Answers:
     only_defined: bool = False
     thresholds: Sequence[float] | None = None
     choices: Flags | None = None
+    weights: Weights = None
 
     @property
     def is_exclusive(self) -> bool:
@@ -105,7 +109,7 @@ class Answers:
     @property
     def counts(self) -> Counts:
         """Return an array [3, labels] with each label's true positives, actual positives and predicted positives."""
-        return np.stack([(self.truth & self.chosen).sum(0), self.truth.sum(0), self.chosen.sum(0)]).astype(np.int64)
+        return np.stack([self.count(flags) for flags in (self.truth & self.chosen, self.truth, self.chosen)])
 
     @property
     def pooled(self) -> "Answers":
@@ -116,7 +120,16 @@ class Answers:
         truth = self.truth[:, self.counted].reshape(-1, 1)
         # What thresholds have decided does not follow from such a logit, so it is passed on.
         choices = None if self.thresholds is None else self.chosen[:, self.counted].reshape(-1, 1)
-        return Answers(truth, logits.reshape(-1, 1), self.only_defined, choices=choices)
+        weights = None if self.weights is None else np.repeat(self.weights, chances.shape[1])
+        return Answers(truth, logits.reshape(-1, 1), self.only_defined, choices=choices, weights=weights)
+
+    def count(self, flags: Flags) -> Counts:
+        """Return for each column of `flags` [examples, labels] the number of examples that have it, or their weight."""
+        return np.asarray(flags.sum(0, dtype=np.int64) if self.weights is None else self.weights @ flags)
+
+    def average(self, values: npt.NDArray[Any]) -> float:
+        """Return the mean of values [examples, ...], by the examples' weights."""
+        return average_rows(values, self.weights)
 
     def mean(self, values: Sequence[float] | Float64, otherwise: float) -> float:
         """Return the mean of the labels' values. Without any, return NaN if `only_defined`, and else `otherwise`."""
@@ -131,15 +144,15 @@ def mean_of(values: Sequence[float] | Float64, otherwise: float, *, only_defined
 def accuracy(answers: Answers) -> float:
     """Return the fraction of correctly classified examples, or of correct labels."""
     if answers.is_exclusive:
-        return float(np.mean(answers.decided == answers.given))
-    return float(np.mean(answers.chosen == answers.truth))
+        return answers.average(answers.decided == answers.given)
+    return answers.average(answers.chosen == answers.truth)
 
 
 def top_k_categorical_accuracy(answers: Answers) -> float:
     """Return the fraction of examples whose class is among the five most likely."""
     true_logit = np.where(answers.truth, answers.raw, -np.inf).max(1, keepdims=True)
     # `TOP` is 5. Only strictly higher logits are counted, so a tie is decided in favour of the true class.
-    return float(np.mean((answers.raw > true_logit).sum(1) < TOP))
+    return answers.average((answers.raw > true_logit).sum(1) < TOP)
 
 
 def precision(answers: Answers) -> float:
@@ -189,51 +202,51 @@ def auc(answers: Answers) -> float:
 
     Labels that all or no examples have are ignored. If there are no others, the result is 0.5.
     """
-    return answers.mean([_area(has, chances) for has, chances in _columns(answers) if 0 < has.sum() < len(has)], 0.5)
+    columns = ((has, chances) for has, chances in _columns(answers) if 0 < has.sum() < len(has))
+    return answers.mean([_area(has, chances, answers.weights) for has, chances in columns], 0.5)
 
 
 def pr_auc(answers: Answers) -> float:
     """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
     # The pooled answers have exactly one column.
-    ((has, chances),) = _columns(answers.pooled)
+    pooled = answers.pooled
+    ((has, chances),) = _columns(pooled)
     # Group the examples by score, the highest first. Each group's positives are weighted by the precision down to it.
-    _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
-    positives_at_score = np.bincount(places, has)
-    return answers.mean(
-        [positives_at_score @ (positives_at_score.cumsum() / counts.cumsum()) / has.sum()] if has.any() else [], 0.0
-    )
+    positives, negatives = _count_by_score(has, chances, pooled.weights)
+    precisions = positives.cumsum() / (positives + negatives).cumsum()
+    return answers.mean([positives @ precisions / positives.sum()] if has.any() else [], 0.0)
 
 
 def _count(answers: Answers, *, has: bool, chosen: bool) -> float:
     """Return a cell of the confusion matrix, with all labels pooled."""
     pooled = answers.pooled
-    return float(((pooled.truth == has) & (pooled.chosen == chosen)).sum())
+    return float(pooled.count((pooled.truth == has) & (pooled.chosen == chosen)).sum())
 
 
 def categorical_crossentropy(answers: Answers) -> float:
     """Return the mean of -log(probability of the example's class)."""
-    return float(np.mean(-np.where(answers.truth, answers.log_chances, 0).sum(1)))
+    return answers.average(-np.where(answers.truth, answers.log_chances, 0).sum(1))
 
 
 def binary_crossentropy(answers: Answers) -> float:
     """Return the mean over all labels of -log(the probability of the truth: that the label applies, or does not)."""
     if not answers.is_exclusive:
-        return float(np.mean(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits))))
+        return answers.average(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits)))
     # With two classes, both labels give the same term, which is that of the true class.
     if answers.raw.shape[1] == 2:
         return categorical_crossentropy(answers)
     chances = np.clip(np.exp(answers.log_chances), EPSILON, 1 - EPSILON)
-    return float(np.mean(-np.log(np.where(answers.truth, chances, 1 - chances))))
+    return answers.average(-np.log(np.where(answers.truth, chances, 1 - chances)))
 
 
 def hinge(answers: Answers) -> float:
     """Return the mean of max(1 - s z, 0): z is a label's logit, s is 1 if the example has the label, otherwise -1."""
-    return float(np.mean(_margins(answers)))
+    return answers.average(_margins(answers))
 
 
 def squared_hinge(answers: Answers) -> float:
     """Return the mean of the squared hinge."""
-    return float(np.mean(_margins(answers) ** 2))
+    return answers.average(_margins(answers) ** 2)
 
 
 def categorical_hinge(answers: Answers) -> float:
@@ -243,7 +256,7 @@ def categorical_hinge(answers: Answers) -> float:
     """
     true_logit = np.where(answers.truth, answers.logits, -np.inf).max(1)
     best_other_logit = np.where(answers.truth, 0, answers.logits).max(1)
-    return float(np.mean(np.maximum(1 + best_other_logit - true_logit, 0)))
+    return answers.average(np.maximum(1 + best_other_logit - true_logit, 0))
 
 
 CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
@@ -323,17 +336,20 @@ def _columns(answers: Answers) -> Iterator[tuple[Flags, Float64]]:
     return zip(answers.truth[:, answers.counted].T, answers.log_chances[:, answers.counted].T, strict=True)
 
 
-def _area(has: Flags, chances: Float64) -> float:
-    """Return the area under the receiver operating characteristic, computed from ranks.
+def _area(has: Flags, chances: Float64, weights: Weights) -> float:
+    """Return the area under the receiver operating characteristic.
 
-    Equal probabilities share their ranks.
+    That is the share of the pairs of a positive and a negative example that are in the right order. A tie counts half.
     """
-    _, places, counts = np.unique(chances, return_inverse=True, return_counts=True)
-    # The Mann-Whitney statistic: the positives' sum of ranks, less the smallest possible sum, is the number of pairs of
-    # a positive and a negative example that are in the right order.
-    ranks = (np.cumsum(counts) - (counts - 1) / 2)[places]
-    positive = int(has.sum())
-    return float((ranks[has].sum() - positive * (positive + 1) / 2) / (positive * (len(has) - positive)))
+    positives, negatives = _count_by_score(has, chances, weights)
+    return float(negatives @ (positives.cumsum() - positives / 2) / (positives.sum() * negatives.sum()))
+
+
+def _count_by_score(has: Flags, chances: Float64, weights: Weights) -> tuple[Counts, Counts]:
+    """Return the weight of the examples with a label, and of those without, at each score from the highest down."""
+    places = np.unique(-chances, return_inverse=True)[1]
+    factors = 1 if weights is None else weights
+    return np.bincount(places, has * factors), np.bincount(places, ~has * factors)
 
 
 def _margins(answers: Answers) -> Float64:

@@ -14,7 +14,6 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.models.runtime import signatures
-from edgetrain.models.runtime.weighting import weighting_of
 
 
 def own_metrics(
@@ -27,16 +26,16 @@ def own_metrics(
         spec: the task's spec, which names the metrics.
         labels: the true labels.
         answers: the model's logits or numbers.
-        counted: which labels are not padding; None if all count.
+        counted: the weight of each label, which is 0 or false for padding; None if all count alike. A program that
+            is not `weighted` has no input for it.
     """
     size = spec.program_batch
     (y,) = spec.y
     # The mask is 1 for each real example. It stays 0 in the rows that pad the last batch.
     inputs = {y.name: labels, signatures.LOGITS: answers, signatures.MASK: np.ones(len(labels))}
-    # The program of a task with weighted labels has an input for the weights. Here they only leave out the padded steps
-    # of sequences: classes and examples are not weighted.
+    # The program takes a plain mean, so the weights are scaled to a mean of 1. Those of classes do not apply.
     if spec.weighted:
-        inputs[SAMPLE_WEIGHT] = weighting_of(labels, spec.steps, counted).of(np.arange(len(labels)))
+        inputs[SAMPLE_WEIGHT] = np.ones((len(labels), *spec.steps)) if counted is None else counted / counted.mean()
     totals = np.zeros(len(spec.own_metrics))
     for begin in range(0, len(labels), size):
         count = min(size, len(labels) - begin)

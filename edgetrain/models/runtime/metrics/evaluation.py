@@ -19,7 +19,16 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import METRICS, SHORT_METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
+from edgetrain.contracts import (
+    METRICS,
+    SAMPLE_WEIGHT,
+    SHORT_METRICS,
+    ClientEvaluation,
+    Kind,
+    MetricSpread,
+    TaskSpec,
+    metric_of,
+)
 from edgetrain.contracts.trainers import EXAMPLES
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.anchors import ssd_anchors
@@ -29,12 +38,14 @@ from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.detection.thresholds import Thresholds, counts_of, thresholds_of
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.metrics.heads import measure_heads
+from edgetrain.models.runtime.metrics.number_metrics import average_rows
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, is_weightless, weigh_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
 
-#: Returns a task's own metrics for labels, answers, and which of them are counted.
+#: Returns a task's own metrics for labels, answers, and the weight of each, which is 0 or false for padding.
 Measure = Callable[[Array, Float32, Array | None], dict[str, float]]
 #: The lowest score of a detection that is measured. It is far below a served threshold, because average precision also
 #: needs detections with low scores.
@@ -45,13 +56,15 @@ MIN_SCORE: Final = 0.01
 class Tested:
     """A model's answers to test examples, with their labels and their mean loss.
 
-    `counted` marks the labels that are not padding. It is None if all of them count.
+    `counted` marks the labels that are not padding. It is None if all of them count. If the examples have sample
+    weights, `sample_weight` has that of each answer, with 0 for padding, and the loss is weighted.
     """
 
     labels: Array
     answers: Float32
     counted: Array | None
     loss: float
+    sample_weight: Array | None = None
 
 
 def evaluate(
@@ -68,7 +81,7 @@ def evaluate(
         program: the task's training program or trainer.
         weights: the model's weights, by name.
         x: the examples' inputs.
-        y: their targets, by name. Padding does not count.
+        y: their targets by name, with any sample weights. Padding does not count.
         only_defined: whether to leave out the metrics that are undefined on these examples.
 
     Raises:
@@ -76,6 +89,10 @@ def evaluate(
         ModelDiverged: the loss is not finite.
         TaskInvalid: a trainer's `evaluate` or `predict` fails. Of its metrics, those that are not finite are left out.
     """
+    if is_weightless(y):
+        if only_defined:
+            return {}
+        raise DataInvalid(f"all {len(x)} test examples have the {SAMPLE_WEIGHT} 0: expected some that count")
     if isinstance(program, SelfTrainingProgram):
         return _evaluate_trainer(program, weights, x, y, only_defined=only_defined)
     result = tested(program, weights, x, y)
@@ -84,7 +101,13 @@ def evaluate(
             return {}
         raise DataInvalid(f"the model masks all of {len(x)} examples as padding: expected some that count")
     scores = scores_of(
-        program.spec, result.answers, result.labels, program.measure, result.counted, only_defined=only_defined
+        program.spec,
+        result.answers,
+        result.labels,
+        program.measure,
+        result.counted,
+        only_defined=only_defined,
+        beside=y,
     )
     return {"loss": result.loss, **scores}
 
@@ -106,7 +129,7 @@ def _evaluate_trainer(
     if result is not None:  # the trainer's own values take precedence over those from its answers
         metrics = {
             "loss": result.loss,
-            **scores_of(spec, result.answers, result.labels, only_defined=only_defined),
+            **scores_of(spec, result.answers, result.labels, only_defined=only_defined, beside=y),
             **metrics,
         }
     return {name: metrics[name] for name in ("loss", *spec.metrics) if math.isfinite(metrics.get(name, math.nan))}
@@ -118,7 +141,11 @@ def join_pieces(pieces: Sequence[Tested]) -> Tested | None:
         return None
     answers = np.concatenate([piece.answers for piece in pieces])
     labels = np.concatenate([piece.labels for piece in pieces])
-    return Tested(labels, answers, None, math.fsum(piece.loss * len(piece.labels) for piece in pieces) / len(labels))
+    weights = [piece.sample_weight for piece in pieces if piece.sample_weight is not None]
+    sizes = [float(one.sum()) for one in weights] or [len(piece.labels) for piece in pieces]
+    total = math.fsum(piece.loss * size for piece, size in zip(pieces, sizes, strict=True) if size)
+    loss = total / sum(sizes) if sum(sizes) else math.nan
+    return Tested(labels, answers, None, loss, np.concatenate(weights) if weights else None)
 
 
 def evaluated(
@@ -143,20 +170,25 @@ def predicted(
     spec = program.spec
     if not spec.predicts:
         return
+    # The pieces have a row for each step of each example, in their order.
+    unused = y[SAMPLE_WEIGHT].astype(np.float64).ravel() if SAMPLE_WEIGHT in y else None
     with closing(program.predict(weights, x, y, for_loss=for_loss)) as pieces:
         for answers, labels in pieces:
             if not np.isfinite(answers).all():
                 raise ModelDiverged(
                     f"predict returns NaN or an infinite number: expected finite answers{spec.rate_advice}"
                 )
-            loss = compute_loss(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels)
-            yield Tested(labels, answers, None, math.nan if loss is None else loss)
+            sample_weight = None
+            if unused is not None:
+                sample_weight, unused = np.split(unused, [len(answers)])
+            loss = compute_loss(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels, sample_weight)
+            yield Tested(labels, answers, None, math.nan if loss is None else loss, sample_weight)
 
 
 def tested(
     program: TrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
 ) -> Tested | None:
-    """Run the model on test examples; return None if it masks all of them as padding. For the errors see `evaluate`."""
+    """Run the model on test examples; return None if all are padding or weigh 0. For the errors see `evaluate`."""
     x = as_array(x)
     (tensor,) = program.spec.y
     labels = y.get(tensor.name)
@@ -167,17 +199,18 @@ def tested(
     answers = program.infer(weights, x)
     # The model's own mask marks the padding, such as the unused steps of a short sequence.
     counted = program.counted(x)
-    if counted is not None and not counted.any():
+    # A detector's weights are those of its images.
+    is_detector = program.spec.kind == "detection"
+    sample_weight = y.get(SAMPLE_WEIGHT) if is_detector else weigh_answers(y, answers, counted)
+    if not all(one.any() for one in (counted, sample_weight) if one is not None):
         return None
-    if counted is None:
-        loss = compute_loss(program.spec.kind, program.spec.loss, answers, labels)
-    else:
-        loss = compute_loss(program.spec.kind, program.spec.loss, answers[counted], labels[counted])
+    kept = slice(None) if counted is None or sample_weight is not None else counted
+    loss = compute_loss(program.spec.kind, program.spec.loss, answers[kept], labels[kept], sample_weight)
     # Only the program can compute some losses, such as the task's own function, which takes another pass.
     if loss is None:
-        loss = program.loss(weights, x, {tensor.name: labels})
+        loss = program.loss(weights, x, {tensor.name: labels}, sample_weight)
     _check_loss(program.spec, loss, len(x))
-    return Tested(labels, answers, counted, loss)
+    return Tested(labels, answers, counted, loss, sample_weight)
 
 
 def _check_loss(spec: TaskSpec, loss: float, examples: int) -> None:
@@ -193,6 +226,7 @@ def scores_of(
     counted: Array | None = None,
     *,
     only_defined: bool = False,
+    beside: Beside = NOTHING_BESIDE,
 ) -> dict[str, float]:
     """Compute the metrics that `spec` names from a model's answers. A detector gets COCO's average precision.
 
@@ -204,19 +238,23 @@ def scores_of(
         counted: marks the labels that are not padding.
         only_defined: whether to leave out the metrics that are undefined on these examples
             (`edgetrain.models.runtime.metrics.task_metrics.measured`).
+        beside: may have the examples' weights.
     """
     if spec.kind != "detection":
         # These are the standard metrics. Those of single heads and the task's own functions are added below.
         known = [name for name in spec.metrics if SHORT_METRICS.get(name, name) in METRICS]
-        kept = slice(None) if counted is None else counted
-        values = measured(spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined)
-        values |= measure_heads(spec, labels, answers, only_defined=only_defined)
+        weights = weigh_answers(beside, answers, counted)
+        kept = slice(None) if counted is None or weights is not None else counted
+        values = measured(
+            spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined, weights=weights
+        )
+        values |= measure_heads(spec, labels, answers, only_defined=only_defined, beside=beside)
         if measure is not None:
-            values |= measure(labels, answers, counted)
+            values |= measure(labels, answers, counted if weights is None else weights)
         return {name: values[name] for name in spec.metrics if name in values}
     if only_defined and not (labels[..., 0] >= 0).any():  # the images have no objects
         return {}
-    return average_precision(detections_in(spec, answers), labels, spec.labels)
+    return average_precision(detections_in(spec, answers), labels, spec.labels, beside.get(SAMPLE_WEIGHT))
 
 
 def thresholds_for(spec: TaskSpec, answers: Float32, objects: Array) -> Thresholds | None:
@@ -251,17 +289,21 @@ def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...
     return [detections_of(output, anchors, detector, min_score=MIN_SCORE) for output in outputs]
 
 
-def compute_loss(kind: Kind, loss: str, answers: Float32, labels: Array) -> float | None:
-    """Return the mean loss, or None if only the program can compute it."""
+def compute_loss(kind: Kind, loss: str, answers: Float32, labels: Array, weights: Array | None = None) -> float | None:
+    """Return the mean loss, or None if only the program can compute it, or if the answers' `weights` are all 0."""
+    if weights is not None and not weights.any():
+        return None
     if loss == "softmax_cross_entropy":
-        return cross_entropy(answers.reshape(-1, answers.shape[-1]), labels.reshape(-1))
+        return cross_entropy(
+            answers.reshape(-1, answers.shape[-1]), labels.reshape(-1), None if weights is None else weights.ravel()
+        )
     # A loss such as the mean squared error is also a metric, so that metric's code computes it.
     if loss in METRICS and METRICS[loss].is_error and can_measure(kind, loss):
-        return measured(kind, [loss], labels, answers)[loss]
+        return measured(kind, [loss], labels, answers, weights=weights)[loss]
     return None
 
 
-def cross_entropy(logits: Float32, labels: Array) -> float:
+def cross_entropy(logits: Float32, labels: Array, weights: Array | None = None) -> float:
     """Return the mean over examples of -log softmax(logits)[label].
 
     `logits` is [examples, classes], `labels` [examples]; the sums are in float64.
@@ -269,7 +311,7 @@ def cross_entropy(logits: Float32, labels: Array) -> float:
     z = logits.astype(np.float64)
     z -= z.max(1, keepdims=True)  # so that exp cannot overflow
     chosen = z[np.arange(len(z)), labels.astype(np.int64)]
-    return float(np.mean(np.log(np.exp(z).sum(1)) - chosen))
+    return average_rows(np.log(np.exp(z).sum(1)) - chosen, weights)
 
 
 def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread]:

@@ -18,6 +18,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.heads import Head, locate_heads
 from edgetrain.contracts.metrics import MAE
 from edgetrain.models.runtime.metrics.task_metrics import measured
+from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, weigh_answers
 
 #: Smaller probabilities are raised to this, so that their logarithm is finite. It is near float32's smallest normal.
 MIN_PROBABILITY: Final = 1e-37
@@ -68,7 +69,9 @@ def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Head
     return by_name
 
 
-def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined: bool = False) -> dict[str, float]:
+def measure_heads(
+    spec: TaskSpec, labels: Array, answers: Array, *, only_defined: bool = False, beside: Beside = NOTHING_BESIDE
+) -> dict[str, float]:
     """Return the metrics that are computed from the answers of single heads, by their names in the task.
 
     With `only_defined`, a metric that would divide by 0 is left out (see `measured`).
@@ -76,7 +79,8 @@ def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined
     metrics: dict[str, float] = {}
     for head, _, truth, outputs in split_heads(spec, labels, answers).values():
         # `head.metrics` maps a metric's name in the task to its plain name, such as `accuracy`.
-        values = measured(head.kind, head.metrics.values(), truth, outputs, only_defined=only_defined)
+        weights = weigh_answers(beside, outputs)
+        values = measured(head.kind, head.metrics.values(), truth, outputs, only_defined=only_defined, weights=weights)
         metrics |= {name: values[plain] for name, plain in head.metrics.items() if plain in values}
     return metrics
 

@@ -21,7 +21,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SHORT_METRICS, Kind
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS, Answers
-from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE
+from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE, average_rows
 
 #: The usual loss of each kind of task. `centres` is a detector's loss (`models/detection/centres.py`).
 LOSS_OF_KIND: Final[dict[Kind, str]] = {
@@ -47,6 +47,7 @@ def measured(
     thresholds: Sequence[float] | None = None,
     *,
     only_defined: bool = False,
+    weights: Array | None = None,
 ) -> dict[str, float]:
     """Return the value of each metric.
 
@@ -61,10 +62,12 @@ def measured(
         thresholds: a classifier's decision threshold for each class.
         only_defined: whether to leave out a metric that would divide by 0. A mean over classes then also leaves out
             each class for which it would. Otherwise such a value counts as 0, and an AUC as 0.5.
+        weights: the weight of each answer, [examples, ...]. At least one is positive.
     """
+    labels, answers, weights = drop_weightless(labels, answers, weights)
     answered = None
     if kind != "regression":
-        answered = replace(answers_of(kind, labels, answers, thresholds), only_defined=only_defined)
+        answered = replace(answers_of(kind, labels, answers, thresholds), only_defined=only_defined, weights=weights)
     values = {}
     for name in metrics:
         full = SHORT_METRICS.get(name, name)
@@ -74,12 +77,25 @@ def measured(
         truth, predicted = numbers_of(labels, answers, answered)
         # R² and correlations are undefined if a true number never varies, which is when its range is 0.
         if not only_defined or full not in OF_VARIANCE or np.ptp(truth, axis=0).all():
-            values[name] = NUMBER_METRICS[full](truth, predicted)
+            values[name] = NUMBER_METRICS[full](truth, predicted, weights)
     return {name: value for name, value in values.items() if not (only_defined and math.isnan(value))}
 
 
+def drop_weightless(labels: Array, answers: Array, weights: Array | None) -> tuple[Array, Array, Array | None]:
+    """Return the labels, answers and weights of the rows whose weight is positive; without weights, all as they are."""
+    if weights is None:
+        return labels, answers, None
+    kept = weights > 0
+    return labels[kept], answers[kept], weights[kept]
+
+
 def accuracy_by_label(
-    kind: Kind, names: Sequence[str], labels: Array, answers: Array, thresholds: Sequence[float] | None = None
+    kind: Kind,
+    names: Sequence[str],
+    labels: Array,
+    answers: Array,
+    thresholds: Sequence[float] | None = None,
+    weights: Array | None = None,
 ) -> dict[str, float]:
     """Return the accuracy for each class or label by its name; an empty mapping for a regression.
 
@@ -88,13 +104,14 @@ def accuracy_by_label(
     """
     if kind == "regression":
         return {}
+    labels, answers, weights = drop_weightless(labels, answers, weights)
     answered = answers_of(kind, labels, answers, thresholds)
     # Both arrays are flags [examples, labels]. `is_exclusive` means one class for each example, and a class then counts
     # only its own examples. A class without any is left out.
     right = answered.chosen == answered.truth
     counted = answered.truth if answered.is_exclusive else np.ones_like(answered.truth)
     return {
-        name: float(right[rows, i].mean())
+        name: average_rows(right[rows, i], None if weights is None else weights[rows])
         for i, (name, rows) in enumerate(zip(names, counted.T, strict=True))
         if rows.any()
     }
