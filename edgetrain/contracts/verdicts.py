@@ -112,6 +112,7 @@ class MeasuredPair(Contract):
     metrics: dict[int, dict[str, float]] = Field(min_length=2, max_length=2)
     # Sentences that say why these figures may not hold for new examples.
     caveats: tuple[str, ...] = ()
+    margin: float | None = optional("The largest difference that chance explains, if the examples have sources.")
 
 
 class Comparison(Document):

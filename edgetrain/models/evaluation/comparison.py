@@ -19,6 +19,7 @@ from edgetrain.contracts import AT_SITES, Manifest, metric_of
 from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
+from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
 from edgetrain.models.evaluation.verdicts import (
@@ -101,9 +102,13 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
 
 
 def explain_chance(
-    version: int, metrics: Metrics, intervals: Mapping[str, tuple[float, float]], other_metrics: Metrics
+    version: int,
+    metrics: Metrics,
+    intervals: Mapping[str, tuple[float, float]],
+    other_metrics: Metrics,
+    margin: float | None = None,
 ) -> str | None:
-    """Return a sentence if another version's score differs from this one's, but is within its confidence interval.
+    """Return a sentence if another version's score differs from this one's by no more than chance explains.
 
     The sentence is only shown, and decides nothing.
 
@@ -112,34 +117,40 @@ def explain_chance(
         metrics: its metrics.
         intervals: the 95 % confidence intervals of some of these.
         other_metrics: the metrics of the version with which it is compared.
+        margin: the largest difference that chance explains over the examples' sources. It replaces the intervals.
     """
     metric = choose_shared_score(metrics, other_metrics)
-    if metric is None or metric not in intervals:
+    if metric is None or (difference := abs(metrics[metric] - other_metrics[metric])) <= ROUNDING:
         return None
-    low, high = intervals[metric]
-    other_value = other_metrics[metric]
-    if abs(metrics[metric] - other_value) <= ROUNDING or not low <= other_value <= high:
+    if margin is not None:
+        amount = format_metric(metric, min(margin, 1) if metric_of(metric).is_share else margin)
+        sentence = f"The difference may be chance, which explains up to {amount} on these examples."
+        return sentence if difference <= margin else None
+    low, high = intervals.get(metric, (math.inf, -math.inf))
+    if not low <= other_metrics[metric] <= high:
         return None
     ends = f"{format_metric(metric, low).removesuffix(' %')} to {format_metric(metric, high)}"
     return f"The difference may be chance: version {version}'s {name_metric(metric)} is {ends} with 95 % confidence."
 
 
-def explain_published_chance(manifest: Manifest, metrics: Metrics, other_metrics: Metrics) -> str | None:
+def explain_published_chance(
+    manifest: Manifest, metrics: Metrics, other_metrics: Metrics, margin: float | None = None
+) -> str | None:
     """Return the sentence of `explain_chance`, by the intervals with which a version was published.
 
     Args:
         manifest: the version.
         metrics: its metrics in the comparison, which may have been measured later.
         other_metrics: those of the version with which it is compared.
+        margin: as in `explain_chance`, if the measurement of both versions has given one.
     """
     published = read_published_result(manifest)
     # An interval says nothing about a result on other examples. The same ones give the same value, up to rounding.
-    intervals = {
-        name: interval
-        for name, interval in published.intervals.items()
-        if name in metrics and math.isclose(metrics[name], published.metrics.get(name, math.nan), rel_tol=1e-6)
-    }
-    return explain_chance(manifest.version, metrics, intervals, other_metrics)
+    metric = choose_shared_score(metrics, other_metrics) or ""
+    is_published = math.isclose(metrics.get(metric, math.nan), published.metrics.get(metric, math.nan), rel_tol=1e-6)
+    if margin is None and is_published:
+        margin = estimate_margin(read_quality_of(manifest), metrics, other_metrics)
+    return explain_chance(manifest.version, metrics, published.intervals if is_published else {}, other_metrics, margin)
 
 
 def list_unshared_caveats(first: Verdict | None, second: Verdict | None) -> list[str]:

@@ -25,6 +25,7 @@ from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.comparison import compare_metrics, explain_chance
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
@@ -179,8 +180,13 @@ def describe_run_evaluation(
     )
 
 
-def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> EvaluationDocument:
-    """Return the results of one version, or of two with their comparison."""
+def join_evaluations(
+    first: Evaluation, second: Evaluation | None = None, margin: float | None = None
+) -> EvaluationDocument:
+    """Return the results of one version, or of two with their comparison.
+
+    `margin` is the largest difference that chance explains, if both versions' answers were paired by source.
+    """
     if second is None:
         return EvaluationDocument(**vars(first))
     # Noise changes the number of examples, so noisy results may differ in it.
@@ -191,6 +197,8 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
     caveats = (*first.verdict.caveats, *second.verdict.caveats)
     assessment = first.verdict.assessment
     intervals = {} if assessment is None else assessment.intervals
+    if margin is None:
+        margin = estimate_margin(assessment or first.verdict.quality, first.metrics, second.metrics)
     comparison = compare_metrics(
         first.version or 0,
         first.metrics,
@@ -199,6 +207,6 @@ def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> Eva
         is_same_data=is_counted_alike and first.measured_by == second.measured_by and not has_own_test_set,
         remedy="",
         caveats=caveats,
-        chance=explain_chance(first.version or 0, first.metrics, intervals, second.metrics),
+        chance=explain_chance(first.version or 0, first.metrics, intervals, second.metrics, margin),
     )
     return EvaluationDocument(**vars(first), other=second, comparison=comparison)

@@ -18,11 +18,12 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, is_score, main_metric
 from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
-from edgetrain.contracts.results import ModelResults
+from edgetrain.contracts.results import ModelResults, find_effective
 from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
+from edgetrain.models.evaluation.chance import estimate_chance
 from edgetrain.models.evaluation.detectors import judge_detector
 from edgetrain.models.evaluation.omissions import (
     lead_with_lacking_classes,
@@ -228,7 +229,8 @@ def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -
     gain = metric_of(metric).worsening(own, other)
     interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
     if interval is None:
-        return gain > CLEAR_DIFFERENCE
+        effective = find_effective(verdict.assessment or verdict.quality)
+        return gain > max(CLEAR_DIFFERENCE, 0 if effective is None else estimate_chance(effective))
     low, high = interval
     return gain > 0 and not low <= other <= high
 

@@ -15,18 +15,13 @@ from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import find_effective
+from edgetrain.models.evaluation.chance import estimate_chance
 from edgetrain.models.evaluation.comparison import is_worse
 
 #: The margins on very many examples: the difference for most metrics, and the fraction for an error with a unit.
 SCORE_MARGIN: Final = 0.05
 ERROR_MARGIN: Final = 0.15
 PLACES: Final = {"sites": "at sites", "devices": "on devices"}
-
-
-def estimate_chance(examples: float, deviation: float = 0) -> float:
-    """Return how far chance may move a result on this many independent examples, with noise of this deviation."""
-    # A share has a standard error of at most 0.5 / sqrt(examples), so both terms are two standard deviations.
-    return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
 
 
 def compute_margin(metric: str, examples: float, deviation: float = 0) -> float:

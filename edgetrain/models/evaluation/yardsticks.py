@@ -15,8 +15,8 @@ from edgetrain.contracts.metrics import BASELINES, choose_shared_score, metric_o
 from edgetrain.contracts.quality import BoxCounts
 from edgetrain.contracts.results import ModelResults, find_effective
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
+from edgetrain.models.evaluation.chance import estimate_chance
 from edgetrain.models.evaluation.comparison import is_worse
-from edgetrain.models.evaluation.worsening import estimate_chance
 
 #: The most classes of a yardstick that is stored or sent.
 MAX_CLASSES: Final = 100

@@ -17,6 +17,7 @@ from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.contracts.yardsticks import ReleaseTerms
+from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.comparison import explain_chance
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
@@ -75,9 +76,11 @@ def judge_pair(
         both = {pair.new.version: results.new.metrics, pair.live_version: results.live.metrics}
         sentences = tuple(f"{caveat.removesuffix('.')}." for caveat in caveats)
         intervals = {} if results.new.assessment is None else results.new.assessment.intervals
-        if chance := explain_chance(pair.new.version, results.new.metrics, intervals, results.live.metrics):
+        details = results.new.assessment or results.new.findings
+        margin = estimate_margin(details, results.new.metrics, results.live.metrics)
+        if chance := explain_chance(pair.new.version, results.new.metrics, intervals, results.live.metrics, margin):
             sentences = (chance, *sentences)
-        record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences))
+        record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences, margin=margin))
     return decision
 
 

@@ -35,7 +35,7 @@ def read_comparison(get: Callable[[str], bytes], new: Manifest, old: Manifest) -
     of_old = pair.metrics[old.version]
     # A stored caveat about chance is about the later version, too. If both sentences are the same, one is shown.
     later, earlier = (new, old) if new.version > old.version else (old, new)
-    chance = explain_published_chance(later, pair.metrics[later.version], pair.metrics[earlier.version])
+    chance = explain_published_chance(later, pair.metrics[later.version], pair.metrics[earlier.version], pair.margin)
     found = compare_metrics(
         new.version, of_new, old.version, of_old, is_same_data=True, caveats=pair.caveats, chance=chance
     )
