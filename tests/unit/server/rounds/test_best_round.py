@@ -4,11 +4,12 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, PublishModelRequest
+from edgetrain.contracts import SOURCES, DataIndex, EvaluatedRound, Manifest, PublishModelRequest
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import weights
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.reported_rows import mark_reported_half
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import RUN
@@ -23,7 +24,7 @@ def play(federation, first: int, last: int, spoiled_from: int) -> Manifest:
     return read_record(federation.stores.models, key, Manifest)
 
 
-def accuracy_on(federation, number: int, rows: slice) -> float:
+def accuracy_on(federation, number: int, rows) -> float:
     model = weights.decode(federation.model(number))
     test = federation.stores.data.get(keys.test_data("toy", "d1"))
     x, y = (weights.decode(test)[name][rows] for name in ("x", "label"))
@@ -73,3 +74,31 @@ def test_a_small_test_set_is_not_divided_and_own_models_have_no_best_round(feder
     federation.stores.data.put(key, index.model_dump_json().encode())
     with pytest.raises(InvalidRunInput, match="has 19 examples, and dividing it takes 20"):
         federation.start(keep="best")
+
+
+@pytest.mark.parametrize("are_clients", [False, True])
+def test_each_half_has_whole_sources_or_test_clients(federation, are_clients):
+    sources = np.arange(40) // 4
+    data = federation.stores.data
+    index = read_record(data, keys.dataset_index("toy", "d1"), DataIndex)
+    tensors = weights.decode(data.get(index.test.key))
+    body = weights.encode(tensors if are_clients else {**tensors, SOURCES: sources})
+    test = index.test.model_copy(update={"sha256": data.put(index.test.key, body).sha256, "size": len(body)})
+    changes = {"test": test, "test_row_clients": tuple(sources.tolist()) if are_clients else ()}
+    data.put(keys.dataset_index("toy", "d1"), index.model_copy(update=changes).model_dump_json().encode())
+    federation.start(rounds=3, keep="best")
+    manifest = play(federation, 1, 3, spoiled_from=2)
+    reported = mark_reported_half(tensors["label"], sources)
+    assert (reported.sum(), np.isin(sources[reported], sources[~reported]).any()) == (20, False)
+    chosen = federation.record(keys.evaluated_round(RUN, 3), EvaluatedRound).best
+    assert chosen.value == accuracy_on(federation, chosen.round, ~reported)
+    assert manifest.metrics["accuracy"] == accuracy_on(federation, chosen.round, reported)
+    assert all(reported[one.row] for one in read_facts(federation.stores, RUN).verdict.assessment.worst)
+    assert verify_run(federation.runs, federation.stores.models, RUN).findings == ()
+
+
+def test_both_halves_get_each_class_and_a_single_source_is_divided_by_rows():
+    sources = np.tile(np.arange(4), 5)
+    reported = mark_reported_half(sources % 2, sources)
+    assert (set(sources[reported]), set(sources[~reported])) == ({0, 1}, {2, 3})
+    assert mark_reported_half(np.zeros(4), np.ones(4, np.int64)).tolist() == [True, False, True, False]
