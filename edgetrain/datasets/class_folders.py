@@ -37,9 +37,11 @@ from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
 from edgetrain.datasets.growth import Growth, compare_labels
+from edgetrain.datasets.holdout.file_names import describe_names
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, own_test_set
 from edgetrain.datasets.opening import Folder, FolderOptions
 from edgetrain.datasets.source_counts import SourceCounts
@@ -94,6 +96,7 @@ class ClassFolders(RecordingSource):
         self._task = task
         self._options = options
         self._damaged = layout.damaged
+        self._finds_sources = options.labels.source_column != NO_SOURCES
         self.has_owners = layout.has_owners
         self._left_out = layout.remarks.sentences()
         self.notes = self._left_out
@@ -131,6 +134,10 @@ class ClassFolders(RecordingSource):
         """Return all that determines the parts: the files' hashes by client, and the settings of the hold-out."""
         hashes = {client: [*map(_describe_file, files)] for client, files in self._by_client.items()}
         described = {"kind": self.kind, "files": hashes, "hold_out": asdict(self._hold_out)}
+        # Names decide the sources, and with them the sides.
+        if self._finds_sources:
+            named = [file.named for files in self._by_client.values() for file in files]
+            described["names"] = hashlib.sha256(ascii(describe_names(named)).encode()).hexdigest()
         # Damaged files give no examples, but have to change the description: an import with the same description would
         # repeat the notes of the earlier one.
         if self._damaged:

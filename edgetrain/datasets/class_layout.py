@@ -31,6 +31,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.formats import FORMATS, find_formats, other_format
 from edgetrain.datasets.class_names import are_classes_second, note_spellings
+from edgetrain.datasets.holdout.file_names import NamedFile, refuse_source_column
 from edgetrain.datasets.labels.base import FOLDERS, Found, Labelling, LabelOptions
 from edgetrain.datasets.labels.choosing import LabelSearch, advise_label_places
 from edgetrain.datasets.labels.paths import label_by_folders
@@ -87,6 +88,15 @@ class Sorted:
     split: Split | None
     #: The client that its folder or a table names, if any. It is kept also if all files are read for one `owner`.
     origin: str = ""
+    #: Its folders that are neither a class, a client nor a split.
+    subfolder: str = ""
+    #: Its source, if a table names that.
+    source: str = ""
+
+    @property
+    def named(self) -> NamedFile:
+        """What its source is found from, without reading it."""
+        return NamedFile(self.path.stem, self.label, self.origin, self.subfolder, self.source)
 
 
 @dataclass(frozen=True)
@@ -155,6 +165,10 @@ def sort_files(
     # `read_as_told` returns None unless the options name another place of the classes than the folders.
     labelling = search.read_as_told() or _choose_labelling(search, clients, owner, classes)
     _note_unused(search, labelling, wanted, remarks)
+    if not labelling.tables and not wanted.are_logs:
+        refuse_source_column(
+            search.options.source_column, f"no table lists the {wanted.noun} in {folder} with their classes"
+        )
     owners = sorted({entry.client for entry in labelling.labels.values()} - {""})
     if labelling.labels_from == FOLDERS:
         # This may refuse a folder such as `test`, which could be a split as well as a client.
@@ -164,9 +178,15 @@ def sort_files(
     ids = client_ids(owners, remarks) if has_owners else {}
     files = [
         Sorted(
-            path, ids.get(labelled.client, owner or NO_CLIENT), labelled.label, labelled.split or split, labelled.client
+            path,
+            ids.get(labelled.client, owner or NO_CLIENT),
+            labelled.label,
+            labelled.split or split,
+            labelled.client,
+            "/".join(name for name in folders if name not in (labelled.label, labelled.client)),
+            labelled.source,
         )
-        for path, split, _ in found
+        for path, split, folders in found
         if (labelled := labelling.labels.get(path)) is not None
     ]
     has_splits = any(file.split is not None for file in files)

@@ -89,7 +89,9 @@ class FolderOptions:
     @property
     def labels(self) -> LabelOptions:
         """What the options say about the classes of whole files."""
-        return LabelOptions(self.input_options.get("labels_from"), self.tables.label_column, self.tables.client_column)
+        tables = self.tables
+        sources = tables.person_column or self.hold_out.sources
+        return LabelOptions(self.input_options.get("labels_from"), tables.label_column, tables.client_column, sources)
 
 
 def open_folder(path: Path, options: FolderOptions | None = None) -> "Folder":

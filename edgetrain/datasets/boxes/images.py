@@ -25,7 +25,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from itertools import groupby
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any, ClassVar, Final, overload
 
 import numpy as np
@@ -36,14 +36,17 @@ from edgetrain.common.cores import usable_cores
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.checks import Box, encode_objects
 from edgetrain.datasets.decoded import Decoded
-from edgetrain.datasets.holdout.image_sides import ImageGroups
+from edgetrain.datasets.holdout.file_names import NamedFile, refuse_source_column
+from edgetrain.datasets.holdout.image_sides import ImageGroups, OwnedImage
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN, VALIDATION
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
 from edgetrain.datasets.holdout.whole_clients import without_owners
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, ClientSource, SourceImage
+from edgetrain.datasets.splits import recognise_split
 from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
 from edgetrain.inputs.images.decoding import read_image, resize
@@ -103,6 +106,8 @@ class AnnotatedImage:
 
 
 Images = list[AnnotatedImage]
+#: A client's images of one side, by their positions in the whole collection.
+Side = dict[int, AnnotatedImage]
 
 
 class ImageCollection(ABC):
@@ -237,21 +242,29 @@ class ImageSource(ClientSource):
                 if tiny:
                     remarks.add(BELOW_A_PIXEL.format(width=width, height=height), image.name, tiny)
             self._check_size(client, len(training))
-            for chosen in filter(None, (training, validation, test)):
+            for side in filter(None, (training, validation, test)):
+                chosen = [*side.values()]
                 objects = np.stack([encode_objects(image.boxes, image.width, image.height, most) for image in chosen])
                 # `objects` is [images, most, 6], and a row is (class, xmin, ymin, xmax, ymax, crowd). `scaled` and
                 # `_Files` read an image only on access.
                 scaled = _Resized(chosen, self._task.x.shape, self._pool, self._decoded)
                 files = np.array([image.file for image in chosen], object)
                 yield ClientPart(
-                    client, chosen is test, scaled, objects, _Files(chosen), chosen is validation, files=files
+                    client,
+                    side is test,
+                    scaled,
+                    objects,
+                    _Files(chosen),
+                    side is validation,
+                    files=files,
+                    sources=None if self._groups is None else self._groups.list_sources(np.array([*side])),
                 )
         # The notes are complete only now. Caveats warn of test images that are copies of training images.
         notes: Sequence[str] = []
         if self._groups is None:
             self.caveats = []
         else:
-            notes, self.caveats = self._groups.describe_overlap()
+            notes, self.caveats = self._groups.describe()
         self._counts = self._collection.count_omissions()
         self.notes = [*self._collection.notes, *remarks.sentences(), *sides.describe_copies(), *notes]
         if not has_images:
@@ -290,7 +303,9 @@ class ImageSource(ClientSource):
         The sample has the images with the lowest hashes of their names, so it does not depend on their order.
         """
         # `parts[0]` is a client's training images.
-        training = (image for _, _, parts in self._by_client(Sides()) for image in parts[0] if len(image.boxes))
+        training = (
+            image for _, _, parts in self._by_client(Sides()) for image in parts[0].values() if len(image.boxes)
+        )
         sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
         # Each object's area as a fraction of its image. A `crowd` is a region that training ignores.
         areas = [
@@ -301,7 +316,7 @@ class ImageSource(ClientSource):
         thumbnails = _Resized(sample[:THUMBNAILS], (THUMBNAIL, THUMBNAIL, 3), self._pool, None)
         return Survey.of(thumbnails[:], areas, len(self.labels))
 
-    def _by_client(self, sides: Sides) -> Iterator[tuple[str, Images, tuple[Images, Images, Images]]]:
+    def _by_client(self, sides: Sides) -> Iterator[tuple[str, Images, tuple[Side, Side, Side]]]:
         """Yield each client with all its images, and with its training, validation and test images."""
         # Totals over the clients so far: their training and validation images, and all their images.
         trained = seen = 0
@@ -317,17 +332,30 @@ class ImageSource(ClientSource):
             # None of a test client's images may choose the threshold. `read_parts` turns its training part into a test
             # part.
             if client in self.test_clients:
-                training = [*training, *validation]
-                validation = []
+                training = training | validation
+                validation = {}
             trained += len(training) + len(validation)
             yield client, images, (training, validation, test)
 
     @cached_property
     def _groups(self) -> ImageGroups | None:
-        """The groups of near copies, which stay on one side of the split. Only an import looks for them."""
-        if not isinstance(self._hold_out, ImportHoldOut):
+        """The images' copies and sources, which stay on one side of the split. Generated images have no sources."""
+        is_generated = self.kind == GENERATED
+        if is_generated and not isinstance(self._hold_out, ImportHoldOut):
             return None
-        return ImageGroups(((image.client, image.read) for image in self._collection), self._hold_out)
+        finds_sources = not is_generated and self._hold_out.sources != NO_SOURCES
+        owned = (
+            OwnedImage(
+                self._owner or image.client,
+                image.read,
+                image.file,
+                _name_image(image, has_owner=self._owner is not None) if finds_sources else None,
+                side=VALIDATION if image.validation else TEST if image.held_out else TRAINING,
+            )
+            for image in self._collection
+        )
+        has_owners = self._owner is None and not self._is_spread
+        return ImageGroups(owned, self._hold_out, has_owners=has_owners, decoded=self._decoded)
 
     @property
     def _validation_share(self) -> float:
@@ -338,7 +366,7 @@ class ImageSource(ClientSource):
 
     def _split_images(
         self, client: str, images: Sequence[AnnotatedImage], before: int, sides: Sides, seen: int, owner: str | None
-    ) -> tuple[Images, Images, Images]:
+    ) -> tuple[Side, Side, Side]:
         """Return a client's training, validation and test images.
 
         The data set's own splits decide first, then the side that an image had in earlier imports, and then a draw.
@@ -357,8 +385,10 @@ class ImageSource(ClientSource):
         # `rows` are the positions of the client's images in the whole collection, by which `groups` knows them.
         rows = seen + np.arange(len(images))
         share = self._validation_share
+        if groups is not None and not (self._is_whole or self._is_public) and groups.lacks_new_sources(VALIDATION):
+            share = self._task.validation_share
         files = (image.read() for image in images)
-        # First the test images are drawn: by groups of copies in an import, otherwise by the hold-out's own rule.
+        # First the test images are drawn: by sources or copies, and generated ones by the hold-out's own rule.
         # For each image, `earlier` has its earlier side or `UNKNOWN`, and `drawn` whether it is drawn for the test.
         if groups is not None:
             earlier = sides.known.find(groups.keys[rows], groups.fingerprints[seen : seen + len(images)], owner)["side"]
@@ -371,26 +401,32 @@ class ImageSource(ClientSource):
                 earlier = sides.known.find(hash_contents(image.read() for image in images))["side"]
                 drawn = np.where(earlier == UNKNOWN, drawn, earlier == TEST)
         # The data set's own splits override the draw. `chosen` has each image's side.
-        tested = [drew if one.held_out is None else one.held_out for one, drew in zip(images, drawn, strict=True)]
+        is_drawn = [one.held_out is None or (groups is not None and groups.is_redrawn) for one in images]
+        tested = np.array([bool(one.held_out) for one in images]) | (drawn & is_drawn)
         chosen = np.where([image.validation for image in images], VALIDATION, np.where(tested, TEST, TRAINING))
         # Then validation images are drawn from the rest. If the draws by content would give none or all, an import
         # draws by position.
         rest = np.flatnonzero(chosen == TRAINING)
+        is_import = isinstance(self._hold_out, ImportHoldOut)
         if groups is not None and groups.can_validate(share):
             validates = groups.draw_validation(rows[rest], share)
         else:
-            rule = self._hold_out if groups is None else HoldOut(seed=self._hold_out.seed)
+            rule = HoldOut(seed=self._hold_out.seed) if is_import else self._hold_out
             places = rule.for_validation(client, len(rest), (images[at].read() for at in rest.tolist()), share, before)
             validates = np.isin(np.arange(len(rest)), [*places])
         # The sides below `TEST` are training and validation: an image that had one of them keeps it.
         validates = np.where(earlier[rest] < TEST, earlier[rest] == VALIDATION, validates)
-        # An import does not let validation take all of a client's training images.
-        if share and (groups is None or not validates.all()):
+        # An import does not let validation take all of a client's training images, unless that would part a source.
+        has_sources = groups is not None and groups.list_sources(rows) is not None
+        if share and (has_sources or not is_import or not validates.all()):
             chosen[rest[validates]] = VALIDATION
         if groups is not None:
+            # One of the data's own validation images is left out if its source trains.
+            chosen[groups.find_trained(rows, share) & [image.validation for image in images]] = UNKNOWN
             groups.record(rows, chosen)
         training, validation, test = (
-            [images[at] for at in np.flatnonzero(chosen == side).tolist()] for side in (TRAINING, VALIDATION, TEST)
+            {seen + at: images[at] for at in np.flatnonzero(chosen == side).tolist()}
+            for side in (TRAINING, VALIDATION, TEST)
         )
         return training, validation, test
 
@@ -406,6 +442,14 @@ class ImageSource(ClientSource):
                 f"client {client} has {images:,} training images: expected at most {most:,} for this model; "
                 "split them over more clients with --clients, or name a model for smaller images with --model"
             )
+
+
+def _name_image(image: AnnotatedImage, *, has_owner: bool) -> NamedFile:
+    """Return what an image's source is found from. Its camera or its folder may name a clip, unless it is a client."""
+    path = PurePosixPath(image.name)
+    folders = [name for name in path.parent.parts if name.lower() != "images" and recognise_split(name) is None]
+    origin = image.client if not has_owner and image.client in folders else ""
+    return NamedFile(path.stem, "", origin, "/".join(name for name in folders if name != origin))
 
 
 def open_box_source(
@@ -434,6 +478,7 @@ def open_box_source(
     """
     if task.kind != "detection":  # before anything is downloaded or read
         raise UsageError(f"task {task.name} is not a detector: for images with boxes, use --task detection")
+    refuse_source_column(hold_out.sources, "images with boxes have no columns")
     collection = read(classes or (() if task.takes_labels() else task.labels))
     if collection.has_test and has_share:
         raise own_test_set()

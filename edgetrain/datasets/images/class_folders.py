@@ -1,8 +1,8 @@
 """Read a classifier's images from folders: one for each client, with one for each class in it.
 
-`ClassFolders` finds each file's client and class. This subclass decodes the images, and keeps near copies of one
-photograph on the same side of the split, so that the test set does not contain what was trained on.
-`holdout/image_sides.py` has these groups, and `copies.py` recognises the copies.
+`ClassFolders` finds each file's client and class. This subclass decodes the images, and keeps a photograph with its
+copies and frames on one side of the split, so that the test set does not contain what was trained on.
+`holdout/image_sides.py` finds these groups.
 
 An image's *side* is training or test. A *part* is one client's examples of one side. An *owner* is a site or a device,
 which reads all images as one client. `decoded` is a cache of the images that an earlier reading has decoded.
@@ -22,10 +22,9 @@ from edgetrain.datasets.boxes.formats import other_format
 from edgetrain.datasets.boxes.images import IMAGE_FOLDERS
 from edgetrain.datasets.class_folders import ClassFolders
 from edgetrain.datasets.class_layout import ClassFiles
-from edgetrain.datasets.holdout.image_sides import ImageGroups
+from edgetrain.datasets.holdout.image_sides import ImageGroups, OwnedImage
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.images.copies import fingerprint_pixels
 from edgetrain.datasets.images.networks import COLOURS
 from edgetrain.datasets.images.survey import find_damage, name_image_in_errors, survey_images
@@ -105,13 +104,10 @@ class ImageClassFolders(ClassFolders):
         """Yield the parts, client by client."""
         seen = Remarks()
         sides = Sides(self.earlier_sides)
-        groups = None
+        groups = self._group_images()
         # The number of images of the clients so far. `groups` counts its rows over all clients, in the same sorted
         # order.
         earlier_images = 0
-        if isinstance(self._hold_out, ImportHoldOut):
-            ordered = (one for _, images in sorted(self._by_client.items()) for one in images)
-            groups = ImageGroups(((one.client, one.path.read_bytes) for one in ordered), self._hold_out)
         for client, images in sorted(self._by_client.items()):
             y = self._number_classes(images)
             x = np.empty((len(images), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
@@ -121,27 +117,45 @@ class ImageClassFolders(ClassFolders):
             if not self._fits_bytes:
                 x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
             in_test_split = np.array([image.split is Split.TEST for image in images])
-            if groups is None:
-                files = (image.path.read_bytes() for image in images)
-                held_out = in_test_split if self._has_test else self._hold_out.mark_by_content(client, len(y), files)
-            else:
-                rows = earlier_images + np.arange(len(y))
-                earlier_images = earlier_images + len(y)
-                # With `is_apart`, a client's sides must not depend on other clients' images, so only its own earlier
-                # images are looked up.
-                owner = client if groups.is_apart and self.has_owners else None
-                # This runs even if the data have their own test split, because `sides` collects the keys for the note
-                # about copies.
-                drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner))
-                held_out = in_test_split if self._has_test else drawn
-                groups.record(rows, np.where(held_out, TEST, TRAINING))
+            rows = earlier_images + np.arange(len(y))
+            earlier_images += len(y)
+            # With `is_apart`, a client's sides must not depend on other clients' images, so only its own earlier
+            # images are looked up.
+            owner = client if groups.is_apart and self.has_owners else None
+            # This runs even if the data have their own test split, because `sides` collects the keys for the note
+            # about copies.
+            drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner), y)
+            held_out = in_test_split | (drawn & (groups.is_redrawn or not self._has_test))
+            groups.record(rows, np.where(held_out, TEST, TRAINING))
             paths = np.array([image.path for image in images], object)
             for is_test in (False, True):
                 if (chosen := held_out == is_test).any():
-                    yield ClientPart(client, is_test, x if chosen.all() else x[chosen], y[chosen], files=paths[chosen])
-        if groups is not None:
-            notes, self.caveats = groups.describe_overlap()
-            self.notes = [*self.notes, *sides.describe_copies(), *notes]
+                    yield ClientPart(
+                        client,
+                        is_test,
+                        x if chosen.all() else x[chosen],
+                        y[chosen],
+                        files=paths[chosen],
+                        sources=groups.list_sources(rows[chosen]),
+                    )
+        notes, self.caveats = groups.describe()
+        self.notes = [*self.notes, *sides.describe_copies(), *notes]
+
+    def _group_images(self) -> ImageGroups:
+        """Find the copies and the sources of all images, in the order of their clients."""
+        owned = (
+            OwnedImage(
+                client,
+                image.path.read_bytes,
+                image.path,
+                image.named if self._finds_sources else None,
+                label,
+                TEST if image.split is Split.TEST else TRAINING,
+            )
+            for client, images in sorted(self._by_client.items())
+            for image, label in zip(images, self._number_classes(images).tolist(), strict=True)
+        )
+        return ImageGroups(owned, self._hold_out, has_owners=self.has_owners, decoded=self._decoded)
 
     def _find_earlier_sides(self, x: npt.NDArray[Any], owner: str | None) -> npt.NDArray[Any]:
         """Return the sides that these images had. Earlier data sets have only their scaled pixels."""

@@ -78,6 +78,12 @@ def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:
     return digest + np.concatenate([brightness, blue / 2, red / 2]).round().astype(np.uint8).tobytes()
 
 
+def read_brightness(fingerprints: Sequence[Fingerprint]) -> npt.NDArray[np.uint8]:
+    """Return the brightness [n, SIDE, SIDE] of the fingerprints' thumbnails."""
+    stacked = np.frombuffer(b"".join(fingerprints), np.uint8).reshape(-1, FINGERPRINT_BYTES)
+    return stacked[:, HASH_BYTES : HASH_BYTES + SIDE**2].reshape(-1, SIDE, SIDE)
+
+
 def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
     """Return for each image the position of the first image of its group. An original has its own position.
 

@@ -28,7 +28,7 @@ class UnclearLabels(DataFileInvalid):
 
 @dataclass(frozen=True)
 class LabelOptions:
-    """The options `--labels-from`, `--label-column` and `--client-column`.
+    """The options `--labels-from`, `--label-column`, `--client-column` and `--sources`.
 
     The columns are those of a table that lists the files.
     """
@@ -36,6 +36,7 @@ class LabelOptions:
     labels_from: str | None = None
     label_column: str | None = None
     client_column: str | None = None
+    source_column: str | None = None
 
     @property
     def names_columns(self) -> bool:
@@ -56,11 +57,12 @@ class Found(NamedTuple):
 
 
 class FileLabel(NamedTuple):
-    """A file's class, the name of its client if it has one, and its split if a table names that."""
+    """A file's class, the name of its client if it has one, and its split and its source if a table names these."""
 
     label: str
     client: str = ""
     split: Split | None = None
+    source: str = ""
 
 
 @dataclass(frozen=True)

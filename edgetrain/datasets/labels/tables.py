@@ -16,6 +16,8 @@ from typing import Final
 
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
+from edgetrain.datasets.holdout.file_names import is_source_column
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.labels.base import FileLabel, Labelling, LabelOptions, UnclearLabels
 from edgetrain.datasets.splits import SPLIT_NAMES, Split, recognise_split
 from edgetrain.errors import DataFileInvalid
@@ -161,7 +163,7 @@ def label_by_tables(
     # If no column seems to have labels, the table's other columns are the candidates, and there must be exactly one.
     columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
     if len(columns) == 1 or largest.list_label_columns(classes):
-        first, *rest = (_read_column(folder, tables, column, options.client_column) for column in columns)
+        first, *rest = (_read_column(folder, tables, column, options) for column in columns)
         # One column may have the classes' numbers, and another their names. The names are preferred.
         if all(map(first.has_same_classes, rest)):
             return min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
@@ -171,7 +173,7 @@ def label_by_tables(
     )
 
 
-def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_column: str | None) -> Labelling:
+def _read_column(folder: Path, tables: Sequence[FileTable], column: str, options: LabelOptions) -> Labelling:
     """Return the labels in one column. Several tables may be named after their splits."""
     # Tables without the column are left out. If all lack it, all are kept, so that `Table.place` raises its error.
     tables = [file_table for file_table in tables if file_table.table.find(column) is not None] or tables
@@ -182,9 +184,10 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_
         table = file_table.table
         texts = file_table.read_texts(table.place(column, f"one for {option('label_column')}"))
         place = table.find(CLIENT_COLUMN)
-        if client_column is not None:
-            place = table.place(client_column, f"one for {option('client_column')}")
+        if options.client_column is not None:
+            place = table.place(options.client_column, f"one for {option('client_column')}")
         clients = [""] * len(table) if place is None else file_table.read_texts(place)
+        sources = _read_sources(file_table, options.source_column, {table.find(column), place})
         # A column of splits decides. Otherwise, among several tables, each one's name gives the split of all its rows.
         splits = file_table.read_splits() or [recognise_split(file_table.path.stem) if len(tables) > 1 else None] * len(
             table
@@ -205,12 +208,23 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_
                     f"{table.where}, {table.unit} {table.lines[row]}: "
                     f"{file.name} is both {earlier.label} and {texts[row]}: expected one class for each file"
                 )
-            labels[file] = FileLabel(texts[row], clients[row], earlier.split or splits[row])
+            labels[file] = FileLabel(texts[row], clients[row], earlier.split or splits[row], sources[row])
     names = [(path.relative_to(folder) if path.is_relative_to(folder) else path).as_posix() for path in absent]
     where = listed(names)
     # The three texts are the value of `--labels-from` that chooses this labelling, and the phrases that follow "The
     # classes are" and "Skipped images" in messages.
     return Labelling(names[0], f"in the column {column} of {where}", f"that have no class in {where}", labels, absent)
+
+
+def _read_sources(file_table: FileTable, column: str | None, taken: Collection[int | None]) -> list[str]:
+    """Return each row's source, or an empty text. Without a `column`, one that is named like a person's id has them."""
+    table = file_table.table
+    places = [
+        at for at, name in enumerate(table.names) if at not in {*taken, file_table.place} and is_source_column(name)
+    ]
+    if column is not None:
+        places = [] if column == NO_SOURCES else [table.place(column, f"one for {option('sources')}")]
+    return file_table.read_texts(places[0]) if places else [""] * len(table)
 
 
 def _list_ends(path: str) -> Iterator[str]:

@@ -1,0 +1,235 @@
+"""Find the sources of images and sounds, by their names and by their pixels (ADR 61).
+
+Files are *linked* if they are copies, have one original or one series (`file_names.py`), or show one view
+(`similar_images.py`, `frame_order.py`). A source is all that is linked, also through other files. A *grouping* has a
+number for each file: the position of the first file in its group.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.holdout.file_names import NamedFile, Naming, read_names
+from edgetrain.datasets.holdout.frame_order import order_frames, pair_consecutive, rank_names
+from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
+from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.similar_images import pair_similar
+from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
+from edgetrain.datasets.holdout.stretches import choose_later, find_dominant, find_long, name_stretches
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.notes import Note
+from edgetrain.tasks.example_identity import Keys, Mask
+
+#: Pixels count only if they remove this fraction of the sources. Any collection has a few photographs that are alike.
+MIN_LINKED: Final = 0.1
+#: The data's own test set is used alone if it has this many sources that do not train, or half of its sources.
+ENOUGH_SOURCES: Final = 10
+
+
+class Files(NamedTuple):
+    """What the sources are found from. Each field has an item for each file.
+
+    Attributes:
+        named: what is known without reading it.
+        clients: its client. It is empty if Edgetrain has made the client up.
+        classes: the number of its class, or 0 for a detector.
+        contents: a key of its content, which its copies share.
+        is_test: whether it is in the data's own test set.
+        thumbnails: its brightness [SIDE, SIDE], or None for sounds.
+    """
+
+    named: Sequence[NamedFile]
+    clients: Array
+    classes: Array
+    contents: Keys
+    is_test: Mask
+    thumbnails: Array | None = None
+
+    def select(self, rows: Array) -> "Files":
+        """Return the files at these positions."""
+        thumbnails = None if self.thumbnails is None else self.thumbnails[rows]
+        named = [self.named[row] for row in rows.tolist()]
+        return Files(named, self.clients[rows], self.classes[rows], self.contents[rows], self.is_test[rows], thumbnails)
+
+
+@dataclass(frozen=True)
+class FileSources:
+    """The sources of all files. Methods take `rows`, which are positions among the files.
+
+    Attributes:
+        keys: each file's source.
+        is_linked: whether its name or its pixels have decided that. Otherwise its key is that of its content.
+        is_long: whether its source is a stretch of a long one.
+        is_later: whether that stretch is at the end, and so is for the test.
+    """
+
+    keys: Sources
+    is_linked: Mask
+    is_long: Mask
+    is_later: Mask
+
+    def choose_test(
+        self, sides: Sides, hold_out: HoldOut, client: str, rows: Array, earlier: Array, y: Array | None
+    ) -> Mask:
+        """Return which of a client's files are tested, given their sides in `earlier` imports and their classes."""
+        if hold_out.last or not hold_out.share:
+            return hold_out.rows(client, len(rows))
+        tested = np.where(earlier == UNKNOWN, self.is_later[rows], earlier == TEST)
+        whole = ~self.is_long[rows]
+        keys = self.keys[rows[whole]]
+        if isinstance(hold_out, ImportHoldOut):
+            tested[whole] = sides.choose_sources(
+                hold_out, client, keys, earlier[whole], None if y is None else y[whole]
+            )
+        else:
+            tested[whole] = hold_out.mark_tests(client, keys, keys)
+        return tested
+
+    def lacks_new_sources(self, is_held_out: Mask, trains: Mask) -> bool:
+        """Return whether too few sources of the files that the data's own splits hold out are new to a model."""
+        held_out = np.unique(self.keys[is_held_out])
+        new = np.count_nonzero(~np.isin(held_out, self.keys[trains]))
+        return bool(new < min(ENOUGH_SOURCES, max(len(held_out) / 2, min(3, len(held_out)))))
+
+    def describe(self, what_stays: str, *, is_divided: bool, is_redrawn: bool = False) -> Note:
+        """Return the line that says what was done.
+
+        Args:
+            what_stays: the files that stay together, such as "Images of one clip".
+            is_divided: whether Edgetrain has chosen test files.
+            is_redrawn: whether it has done so although the data have their own.
+        """
+        count = f"{len(np.unique(self.keys)):,} sources"
+        said = f"{what_stays} stay together: {count}" if is_divided else f"{what_stays} count as one: {count}"
+        if self.is_long.all() and is_divided:
+            said = (
+                f"The images are frames of too few clips, so later frames are tested: {count}, each a stretch of time"
+            )
+        elif self.is_long.any() and is_divided:
+            said += ", and long clips are tested on their later frames"
+        if is_redrawn:
+            said += ". Too few of the test split's sources are new, so others are held out from the training split"
+        return note_sources(said, option("sources", NO_SOURCES))
+
+
+def find_file_sources(files: Files, hold_out: HoldOut) -> FileSources:
+    """Return the sources of these files. With `is_apart`, each client's are found from its own files."""
+    count = len(files.named)
+    is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart
+    found = FileSources(np.empty(count, np.int64), *np.zeros((3, count), np.bool_))
+    for rows in _split_rows(files.clients) if is_apart else [np.arange(count)]:
+        # In the order of their contents, the result does not depend on that of the files.
+        ordered = rows[np.argsort(files.contents[rows], kind="stable")]
+        share = hold_out.choose_share(len(rows)) if isinstance(hold_out, ImportHoldOut) else hold_out.share
+        for name, values in vars(_find_together(files.select(ordered), share)).items():
+            getattr(found, name)[ordered] = values
+    return found
+
+
+def has_telling_copies(files: Files) -> bool:
+    """Return whether copies alone are a reason to count sources: they are many, or the data's own splits part them."""
+    distinct = len(np.unique(files.contents))
+    parted = np.isin(files.contents[files.is_test], files.contents[~files.is_test]).sum()
+    are_many = distinct <= (1 - MIN_LINKED) * len(files.contents)
+    return distinct >= ENOUGH_SOURCES and bool(are_many or parted > MIN_CAVEAT_SHARE * files.is_test.sum())
+
+
+def _find_together(files: Files, share: float) -> FileSources:
+    """Return the sources of files that may all be linked with each other."""
+    namings = read_names(files.named, are_sounds=files.thumbnails is None)
+    originals, series, is_frame = map(np.array, zip(*namings, strict=True))
+    is_stated = np.array([bool(file.source) for file in files.named])
+    copies = _link(np.arange(len(namings)), _pair_equal(files.contents))
+    photographs = _link(copies, _pair_equal(originals, originals != ""))
+    named = _link(photographs, _pair_equal(series, series != ""))
+    # One speaker, or one subfolder with all files, says nothing about a file. Numbered frames still give an order.
+    series[find_long(named, files.classes) & ~is_frame & ~is_stated] = ""
+    named = _link(photographs, _pair_equal(series, series != ""))
+    groups = named
+    is_long, is_later = np.zeros((2, len(namings)), np.bool_)
+    stretches = np.zeros(len(namings), np.int64)
+    if files.thumbnails is not None:
+        ranks = rank_names([file.stem for file in files.named])
+        pairs = np.empty((0, 2), np.int64) if is_stated.any() else _pair_views(files, photographs, named, ranks)
+        groups = _link(named, pairs)
+        is_long = find_long(groups, files.classes) & ~is_stated
+        # A camera that is a client has to train.
+        is_long |= find_dominant(groups, files.clients) & (files.clients != "") & (series == "")
+        for rows in _split_rows(groups, is_long):
+            order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=is_frame[rows].all())
+            if order is None:
+                # These are different photographs of one background.
+                groups[rows], is_long[rows] = named[rows], False
+            else:
+                # A frame's altered copies follow it.
+                order = order[_first_places(photographs[order])]
+                later = choose_later(files.classes[order], share)
+                is_later[order] = later
+                stretches[order] = name_stretches(files.contents[order], files.classes[order], later)
+    firsts = np.empty(len(namings), np.int64)
+    if is_long.any():
+        rows = np.flatnonzero(stretches)
+        firsts[photographs[rows]] = rows
+        leaders = firsts[photographs[is_long]]
+        is_later[is_long], stretches[is_long] = is_later[leaders], stretches[leaders]
+    keys = _name_groups(groups, files.contents, [*map(Naming, originals, series, is_frame)])
+    is_linked = np.isin(groups, groups[groups != copies]) | is_long
+    return FileSources(np.where(is_long, stretches, keys), is_linked, is_long, is_later)
+
+
+def _pair_views(files: Files, photographs: Array, named: Array, ranks: Array) -> Array:
+    """Return the pairs of images that show one view, or none if they add too little to the grouping `named`."""
+    assert files.thumbnails is not None  # noqa: S101 (for the type)
+    rows = np.unique(photographs)
+    thumbnails = files.thumbnails[rows]
+    folders = np.array(["/".join(files.named[row][1:4]) for row in rows.tolist()])
+    similar, is_sure = pair_similar(thumbnails, files.classes[rows])
+    consecutive = [pair_consecutive(thumbnails, some[np.argsort(ranks[rows[some]])]) for some in _split_rows(folders)]
+    sure = rows[np.concatenate([similar[is_sure], *consecutive])]
+    before, after = (len(np.unique(grouping)) for grouping in (named, _link(named, sure)))
+    # Once it is certain that the data have frames or altered copies, a missed link does more harm than a false one.
+    return np.concatenate([sure, rows[similar]]) if after <= (1 - MIN_LINKED) * before else sure[:0]
+
+
+def _name_groups(groups: Array, contents: Keys, namings: Sequence[Naming]) -> Sources:
+    """Return the key of each file's group. A name is preferred to a content, because further files do not change it."""
+    names = [naming.series or naming.original for naming in namings]
+    keys = contents.view(np.int64).copy()
+    rows = np.flatnonzero([*map(bool, names)])
+    keys[rows] = name_sources(names[row] for row in rows.tolist())
+    order = np.lexsort((keys, [not name for name in names], [not naming.series for naming in namings], groups))
+    distinct, firsts = np.unique(groups[order], return_index=True)
+    return np.asarray(keys[order[firsts]][np.searchsorted(distinct, groups)])
+
+
+def _first_places(values: Array) -> Array:
+    return np.sort(np.unique(values, return_index=True)[1])
+
+
+def _split_rows(values: Array, wanted: Mask | None = None) -> list[Array]:
+    """Return the positions of each distinct value, among all or among the `wanted` ones."""
+    rows = np.arange(len(values)) if wanted is None else np.flatnonzero(wanted)
+    rows = rows[np.argsort(values[rows], kind="stable")]
+    return np.split(rows, _first_places(values[rows])[1:]) if len(rows) else []
+
+
+def _pair_equal(values: Array, wanted: Mask | None = None) -> Array:
+    """Return the pairs [n, 2] of each position, or each `wanted` one, and the first that has its value."""
+    _, firsts, places = np.unique(values, return_index=True, return_inverse=True)
+    pairs = np.stack([np.arange(len(values)), firsts[places]], axis=1)
+    return pairs if wanted is None else pairs[wanted]
+
+
+def _link(groups: Array, pairs: Array) -> Array:
+    """Return the grouping in which the groups of each pair are joined."""
+    groups = groups.copy()
+    while len(pairs := pairs[groups[pairs[:, 0]] != groups[pairs[:, 1]]]):
+        np.minimum.at(groups, groups[pairs].max(axis=1), groups[pairs].min(axis=1))
+        while (groups != groups[groups]).any():
+            groups = groups[groups]
+    return groups
