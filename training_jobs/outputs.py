@@ -88,8 +88,12 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
     from edgetrain.tasks.export.half_exports import export_saved_model, halve_frozen_graph
-    from edgetrain.tasks.export.keras_files import explain_saving_errors, freeze_and_compare, write_keras_file
-    from edgetrain.tasks.models import append_activation
+    from edgetrain.tasks.export.keras_files import (
+        complete_model,
+        explain_saving_errors,
+        freeze_and_compare,
+        write_keras_file,
+    )
 
     model = fitted.model
     spec = fitted.spec
@@ -114,8 +118,7 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
         log(f"no training program: {error}")
     for name, body in bodies.items():
         (folder / name).write_bytes(body)
-    # Training uses the model without its final softmax or sigmoid (`ending`). Keras's formats get it back.
-    whole = append_activation(model, model.loss.ending)
+    whole = complete_model(model, spec)
     try:
         write_keras_file(folder / KERAS_FILE, whole, spec, published)
     except ProgramInvalid as error:

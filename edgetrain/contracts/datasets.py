@@ -28,6 +28,8 @@ AT_SITES: Final = "at-sites"
 CLIENT_FOLDS: Final = "client_folds"
 #: The key in `source` which says that the examples are a forecast's.
 FORECASTS: Final = "forecasts"
+#: The key in `source` which says that most of a regression's training labels are 0.
+MOSTLY_ZERO: Final = "mostly_zero"
 #: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.
 RECURRING_INPUTS: Final = "recurring_inputs"
 #: The caveat for a data set with `CLIENT_FOLDS`. It applies to results that were not measured by folds.

@@ -80,7 +80,7 @@ AVERAGE_BOXES: Final = "average_boxes"
 #: Earlier devices and sites refuse unknown fields. So `task.json` has the `STOWED_FIELDS` of `TaskSpec`, and the
 #: `STOWED_RUN_DEFAULTS` of its `run_defaults`, in `preprocessing`, under their names with the prefix `STOWED`.
 STOWED: Final = "edgetrain_"
-STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds")
+STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds", "non_negative")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
@@ -207,6 +207,11 @@ class TaskSpec(Contract):
     heads: tuple[Head, ...] = Field(default=(), exclude_if=lambda heads: not heads)
     thresholds: Thresholds | None = optional(
         "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
+    )
+    non_negative: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="Whether a regression answers 0 in place of a negative number. It has no effect on training.",
     )
 
     @model_validator(mode="before")

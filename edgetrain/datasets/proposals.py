@@ -38,6 +38,7 @@ from edgetrain.datasets.task_text import (
     format_column,
     format_known_columns,
     format_label_scale,
+    format_number_settings,
     format_origin,
     format_private_defaults,
     format_value,
@@ -181,7 +182,7 @@ from edgetrain.tables import {kinds}
 {label_settings}{format_assignment("labels", [*map(quote_text, learned)], "()")}
 columns = Columns(
 {listed})
-{class_settings or format_class_settings(survey)}{model}
+{class_settings or format_label_settings(survey)}{model}
 {format_known_columns([*survey.columns.names, *survey.unused])}{"" if has_trees else _format_wide_columns(survey)}'''
 
 
@@ -329,6 +330,10 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
             f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced "
             f"accuracy, and {rule}. For fewer false alarms, raise its `class_thresholds`."
         )
+    if not survey.classes and survey.numbers.is_mostly_zero:
+        # Bounds alone show only that zeros are possible.
+        labels = "Most labels are 0" if survey.numbers.zero_share < 1 else "The labels may be mostly 0"
+        reasons.append(f"{labels}, so the first metric is the root mean squared error, which rewards their mean.")
     reasons.extend(
         (
             f"The words of {one.name} are hashed into {one.buckets:,} inputs. "
@@ -351,10 +356,12 @@ def _lacks_rare_rows(survey: TableSurvey) -> bool:
     return has_rare_classes(survey.counts) and count_rare_rows(survey.counts) < MANY_RARE_ROWS
 
 
-def format_class_settings(survey: TableSurvey) -> str:
-    """Return the lines with a classifier's metrics, and with its thresholds if some classes are rare."""
+def format_label_settings(survey: TableSurvey) -> str:
+    """Return the lines with the metrics, and with thresholds if some classes are rare."""
+    if not survey.classes:
+        return format_number_settings(survey.numbers)
     if not has_rare_classes(survey.counts):
-        return f"{CLASS_METRICS}\n" if survey.classes else ""
+        return f"{CLASS_METRICS}\n"
     thresholds = {survey.classes[number]: share for number, share in choose_thresholds(survey.counts).items()}
     return f"""\
 # The rare classes' shares. The class with the largest probability / threshold is predicted; the others share the rest of 1.

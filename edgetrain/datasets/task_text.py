@@ -15,6 +15,7 @@ from edgetrain import limits
 from edgetrain.contracts import DpSgd, TaskOrigin
 from edgetrain.inputs.tables.columns import Category, Column, describe_column
 from edgetrain.inputs.tables.survey import Spread
+from edgetrain.tasks.kinds import METRICS_OF_MEANS
 
 LINE_WIDTH: Final = 120
 INDENT: Final = 4
@@ -22,6 +23,7 @@ INDENT: Final = 4
 CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the second gives results by class'
 #: A regression's last layer, which turns standardised outputs into the labels' unit (see `format_label_scale`).
 LABEL_RESCALING: Final = "layers.Rescaling(label_scale.deviation, label_scale.mean),"
+NON_NEGATIVE: Final = "non_negative = True  # the model answers 0 in place of a negative number"
 KNOWN_COLUMNS: Final = "known_columns"
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
 #: How a linear layer on features of a fixed length is trained (ADR 52). The caller fills it in with `format`:
@@ -62,6 +64,19 @@ def format_label_scale(numbers: Spread) -> str:
     return (
         f"label_scale = LabelScale(mean={mean!r}, deviation={deviation!r})  # the model learns on standardised labels\n"
     )
+
+
+def format_number_settings(numbers: Spread) -> str:
+    """Return the source lines that a regression needs if its labels are mostly zero; "" for any other."""
+    if not numbers.is_mostly_zero:
+        return ""
+    lines = [
+        "# If most labels are 0, always answering 0 wins by the absolute error. The squared error rewards the mean.",
+        format_assignment("metrics", [*map(quote_text, METRICS_OF_MEANS)], "()"),
+    ]
+    if numbers.low >= 0:
+        lines.append(NON_NEGATIVE)
+    return "".join(f"{line}\n" for line in lines)
 
 
 def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:

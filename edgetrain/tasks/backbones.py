@@ -163,7 +163,7 @@ def motion(
     return build_network(length, means, deviations, trends=trends, clip=clip)
 
 
-def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model":
+def forecast(windows: "Windows", *, non_negative: bool = False, intermittent: bool = False) -> "keras.Model":
     """Return the whole model of a forecast: fixed features, and a layer for `Linear`.
 
     The layer gives the change since the last reading, in units of the window's usual change. So series of any level
@@ -173,15 +173,23 @@ def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model"
     Args:
         windows: The task's `input_kind`, which has to have `ahead`.
         non_negative: If True, a window without a negative reading gets no negative forecast.
+        intermittent: For readings that are mostly 0, such as the demand for a spare part. The layer then forecasts
+            their mean from averages of the window. The task's own `non_negative` bounds such forecasts.
 
     Raises:
-        TaskInvalid: the windows have no `ahead`.
+        TaskInvalid: the windows have no `ahead`, or `intermittent` is combined with `non_negative` or a total.
     """
-    from edgetrain.tasks.pretrained.forecast import build_network
+    from edgetrain.tasks.pretrained.forecast import build_network, build_network_of_means
 
     if not windows.is_forecast:
         raise TaskInvalid("backbones.forecast needs Windows with `ahead`: expected at least ahead=1")
-    return build_network(windows, non_negative=non_negative)
+    if not intermittent:
+        return build_network(windows, non_negative=non_negative)
+    if windows.is_total:
+        raise TaskInvalid("backbones.forecast has intermittent=True for a running total: expected only one of the two")
+    if non_negative:
+        raise TaskInvalid("backbones.forecast has intermittent=True: expected `non_negative = True` in the task")
+    return build_network_of_means(windows)
 
 
 def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":

@@ -137,6 +137,8 @@ class Task(ABC):
     class_thresholds: ClassVar[Any] = None
     #: For a regression: the scale of its labels, with which it learns as if they were standardised.
     label_scale: ClassVar[LabelScale | None] = None
+    #: For a regression: whether every form of the model answers 0 in place of a negative number.
+    non_negative: ClassVar[bool] = False
     #: Whether training examples may have a `sample_weight`. An import of such examples sets it.
     weighted: ClassVar[bool] = False
     #: Where settings come from that the task does not state itself, by their names.

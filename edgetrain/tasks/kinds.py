@@ -55,6 +55,8 @@ METRICS_OF_KIND: Final[dict[Kind, tuple[str, ...]]] = {
     "regression": ("mean_absolute_error", "r2_score"),
     "detection": ("ap50", "ap"),
 }
+#: For numbers that are mostly zero. The absolute error rewards their median, so always answering 0 would win by it.
+METRICS_OF_MEANS: Final = ("root_mean_squared_error", "r2_score", "mean_absolute_error")
 
 
 class _Following(Generic[Found]):
@@ -112,6 +114,8 @@ def complaint_about(task: Any) -> str | None:
         return f"client: {problem}"
     if task.average_boxes and task.kind != "detection":
         return "average_boxes is True: expected it only for a detector"
+    if task.non_negative is True and (task.kind != "regression" or task.output_heads):
+        return "non_negative is True: expected it only for a model whose one output has numbers"
     if isinstance(task.label_scale, LabelScale) and loss != "mean_squared_error":
         return f"label_scale is for the loss mean_squared_error, and the task has {loss}: remove one of them"
     # The remaining checks, of the labels and the metrics, do not apply to detectors.

@@ -138,6 +138,7 @@ class ColumnDescription(Contract):
     `deviation` divides by the count. Dates are measured in calendar years.
     `words` has the rows of each word or code, the most frequent first; a site does not count a word that is rare there.
     `bins` count the numbers below, between and above the `edges`.
+    `zeros` are counted only if the deviation exceeds the mean.
     `day_first` and `month_first` say that some site writes its dates so;
     `zone` and the marks are those that the sites agree on.
     """
@@ -153,6 +154,7 @@ class ColumnDescription(Contract):
     words: dict[str, int] = Field(default_factory=dict)
     edges: tuple[float, ...] = ()
     bins: tuple[int, ...] = ()
+    zeros: int = Field(default=0, exclude_if=lambda count: not count)
     unit: str = ""
     parts: tuple[DatePart, ...] = ()
     day_first: bool = False

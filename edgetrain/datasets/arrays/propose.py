@@ -34,6 +34,7 @@ from edgetrain.datasets.task_text import (
     LABEL_RESCALING,
     format_assignment,
     format_label_scale,
+    format_number_settings,
     format_origin,
     format_private_defaults,
     quote_text,
@@ -150,7 +151,8 @@ def _write_source(x: Array, y: Array, classes: tuple[str, ...], request: TaskReq
     if classes:
         settings += f"{CLASS_METRICS}\n"
     else:
-        settings += format_label_scale(_measure_spread(y, request))
+        numbers = _measure_spread(y, request)
+        settings += format_number_settings(numbers) + format_label_scale(numbers)
         imports.append("LabelScale")
         # The last layer converts the network's standardised output to the labels' unit.
         stack.append(LABEL_RESCALING)

@@ -123,15 +123,16 @@ def propose_task(request: TaskRequest) -> Proposal:
     if logs is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
 
+    # The forecast for intermittent readings suits no others, so bounds from 0 do not suffice for it.
+    if settings.is_forecast and (public is not None or settings.is_total):
+        survey = replace(survey, numbers=replace(survey.numbers, zero_share=0.0))
     # The first two sentences name the label column, and say whether it has classes or numbers. The flags say whether
     # the sentences may advise `--learn` and `--keep-column`, which `--bounds` excludes.
     label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
     others += [f"The column {name} is left out, because {reason}." for name, reason in left_out.items()]
     others += [*about_series, *_explain_clock(settings)]
     if settings.is_forecast:
-        bounds = None if public is None else public.find_bounds(survey.label)
-        source = write_forecast_task(settings, origin, non_negative=(bounds or survey.numbers).low >= 0)
-        return Proposal(source, [*others, *_explain_forecast(settings)])
+        return Proposal(write_forecast_task(settings, origin, survey.numbers), [*others, *_explain_forecast(settings)])
     reasons = [logs.label_reason] if logs is not None and logs.label_reason else [label, content]
     if survey.is_sample:
         reasons = [reasons[0], explain_label(survey, request.classes), *explain_columns(survey, channels)]

@@ -66,6 +66,8 @@ BINNED: Final = ("numbers", "dates")
 REACH: Final = 2.5
 #: The width of its bins is a round number, and at least this many standard deviations.
 WIDTH: Final = 0.4
+#: The upper edge of the bin that has only zeros.
+ABOVE_ZERO: Final = 1e-300
 #: The edges of a histogram of magnitudes, relative to a column's root mean square: two in each octave.
 MAGNITUDES: Final = tuple(2 ** (step / 2) for step in range(-30, 9))
 #: The smallest share of a column's numbers that counts as a group with its own scale.
@@ -127,7 +129,7 @@ def describe(
     if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
         notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
     if binned:
-        questions = [ColumnQuestion(name=columns[position].name, edges=edges) for position, edges in binned.items()]
+        questions = [_ask_for_bins(columns[position], edges) for position, edges in binned.items()]
         # The same tally also asks for histograms of magnitudes, which show whether the sites use different units.
         scales = _scale_questions([columns[position] for position in binned], questions) if len(sites) > 1 else []
         rows_now, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
@@ -137,7 +139,7 @@ def describe(
                 "describe them again when their data do not change"
             )
         for (position, edges), (*_, bins) in zip(binned.items(), parts[: len(binned)], strict=True):
-            columns[position] = columns[position].model_copy(update={"edges": edges, "bins": tuple(bins.tolist())})
+            columns[position] = _with_bins(columns[position], edges, bins.tolist())
         for question, (*_, bins) in zip(scales, parts[len(binned) :], strict=True):
             notes += _two_scales(question, bins)
     return Description(
@@ -322,6 +324,24 @@ def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDesc
     return column.model_copy(update=known)
 
 
+def _ask_for_bins(column: ColumnDescription, edges: tuple[float, ...]) -> ColumnQuestion:
+    """Return the question for a column's histogram. If its numbers can be mostly zero, the zeros get their own bin."""
+    # With more than half of them at 0, the deviation exceeds the mean. The edges then include 0.
+    if column.kind != "dates" and (column.deviation or 0) > abs(column.mean or 0):
+        edges = tuple(sorted([*edges, ABOVE_ZERO]))
+    return ColumnQuestion(name=column.name, edges=edges)
+
+
+def _with_bins(column: ColumnDescription, edges: tuple[float, ...], bins: list[int]) -> ColumnDescription:
+    """Return a column with its histogram. `bins` answer the question of `_ask_for_bins`."""
+    zeros = 0
+    if len(bins) > len(edges) + 1:
+        place = edges.index(0) + 1
+        zeros = bins.pop(place)
+        bins[place] += zeros
+    return column.model_copy(update={"edges": edges, "bins": tuple(bins), "zeros": zeros})
+
+
 def _choose_bin_edges(column: ColumnDescription) -> tuple[float, ...]:
     """Return round edges around the mean; none if the column gets no histogram."""
     if (
@@ -481,4 +501,8 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
 
 def _spread(column: ColumnDescription) -> Spread:
     """Return a column's statistics as an import has them: count, mean, and the sum of squared deviations."""
-    return Spread(column.numbers, column.mean or 0.0, column.numbers * (column.deviation or 0.0) ** 2)
+    spread = Spread(column.numbers, column.mean or 0.0, column.numbers * (column.deviation or 0.0) ** 2)
+    if column.zeros:
+        spread.zero_share = column.zeros / column.numbers
+        spread.low = -math.inf if any(column.bins[: column.edges.index(0) + 1]) else 0.0
+    return spread

@@ -60,7 +60,8 @@ class Bounds:
         """Return the spread of numbers that have this mean and variance, if the range is taken as 0 to 1."""
         width = self.high - self.low
         # The arguments are a count, a mean and a sum of squared deviations. For a count of 1, that sum is the variance.
-        return Spread(1, self.low + width * mean, width**2 * variance)
+        # Numbers from 0 may be mostly zero, and a score that rewards the mean is right in either case.
+        return Spread(1, self.low + width * mean, width**2 * variance, self.low, zero_share=float(self.low == 0))
 
 
 @dataclass(frozen=True)

@@ -91,7 +91,8 @@ def survey_sample(
         classes = choose_classes(survey.classes, named_classes)
         survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
-        survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
+        numbers = replace(bounds.spread(), zero_share=survey.numbers.zero_share)
+        survey = replace(survey, numbers=numbers)
     # If the sample's labels are all equal, they get an assumed deviation. `squares` is the sum of squared differences
     # from the mean, so with a count of 1 it is the variance.
     elif (numbers := survey.numbers).is_constant:

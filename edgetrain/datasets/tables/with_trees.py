@@ -19,7 +19,7 @@ from edgetrain.datasets.proposals import task_source
 from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.task_editing import TaskFile
-from edgetrain.datasets.task_text import OF_CLIENTS, format_assignment, format_by_class, quote_text
+from edgetrain.datasets.task_text import NON_NEGATIVE, OF_CLIENTS, format_assignment, format_by_class, quote_text
 from edgetrain.ids import is_id
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tasks.base import Task, columns_of
@@ -88,7 +88,7 @@ def propose_from_network(file: Path, label_column: str | None, note: Callable[[s
 
 
 def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
-    """Return source lines that give the trees the network's class weights, thresholds and metrics.
+    """Return source lines that give the trees the network's class weights, thresholds, metrics and `non_negative`.
 
     Class weights become decision thresholds if they have an equivalent. The model then decides alike, but its
     probabilities are not distorted.
@@ -112,4 +112,6 @@ def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
     metrics = [quote_text(name) for name in task.metrics if metric_named(name)]
     if metrics and task.metrics != METRICS_OF_KIND[task.kind]:
         lines.append(format_assignment("metrics", metrics, "()"))
+    if task.non_negative:
+        lines.append(NON_NEGATIVE)
     return "".join(f"{line}\n" for line in lines)

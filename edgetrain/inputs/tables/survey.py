@@ -169,7 +169,7 @@ def _list_date_forms(column: Cells) -> list[Cell]:
 class Spread:
     """The running statistics of numbers that arrive one client at a time, without keeping the numbers.
 
-    `squares` is the sum of the squared differences from the mean.
+    `squares` is the sum of the squared differences from the mean, and `zero_share` the share of exact zeros.
     """
 
     count: int = 0
@@ -177,6 +177,7 @@ class Spread:
     squares: float = 0.0
     low: float = math.inf
     high: float = -math.inf
+    zero_share: float = 0.0
 
     def add(self, numbers: Array) -> None:
         """Add a client's numbers, except NaN."""
@@ -188,9 +189,15 @@ class Spread:
             # Chan's formula for joining two groups: both sums of squares, and a term for the distance of their means.
             self.squares += float(((numbers - mean) ** 2).sum()) + apart**2 * self.count * len(numbers) / total
             self.mean = self.mean + apart * len(numbers) / total
+            self.zero_share = (self.zero_share * self.count + np.count_nonzero(numbers == 0)) / total
             self.count = total
             self.low = min(self.low, numbers.min())
             self.high = max(self.high, numbers.max())
+
+    @property
+    def is_mostly_zero(self) -> bool:
+        """Return whether the median is 0, as with counts of rare events."""
+        return bool(self.zero_share > 1 / 2)
 
     @property
     def is_constant(self) -> bool:

@@ -329,7 +329,10 @@ class TrainingProgram:
             DataInvalid: x or the weights do not match `spec`.
         """
         self._check_x(x)
-        arrays = self._checked_weights(weights)
+        answers = self._infer(self._checked_weights(weights), x)
+        return np.maximum(answers, 0) if self.spec.non_negative else answers
+
+    def _infer(self, arrays: Sequence[Float32], x: Array) -> Float32:
         if self.spec.features is None or not len(x):
             return self._engine.infer(arrays, x)
         # The features of a few batches are in memory at once: as many as fit, at 4 bytes for each number, or one for

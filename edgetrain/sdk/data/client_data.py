@@ -25,7 +25,7 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
-from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, RECURRING_INPUTS
+from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, MOSTLY_ZERO, RECURRING_INPUTS
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.new_sources import NewSources
@@ -59,6 +59,7 @@ from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
 from edgetrain.storage.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import Keys
+from edgetrain.tasks.mostly_zero import are_mostly_zero, count_zeros
 
 #: Parallel uploads; the same number of parts may wait in the queue.
 UPLOADS: Final = 8
@@ -85,6 +86,8 @@ class _Import:
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
     labels: dict[str, Counts] = field(default_factory=dict)
+    #: Client -> `count_zeros` of its training labels.
+    zeros: dict[str, Counts] = field(default_factory=dict)
     #: `hash_examples` of each client's training examples; None for generated data, for forecasts, and for images,
     #: whose readers count copies.
     trained: list[Keys] | None = None
@@ -110,6 +113,7 @@ class _Import:
             self.trained.append(hash_examples(part.x, part.y))
         self.clients[part.client] = entry
         self.labels[part.client] = count_labels(part.y, self.encoding)
+        self.zeros[part.client] = count_zeros(part.y)
         return None
 
     def _hash_if_stored(self, key: str, part: ClientPart) -> str | None:
@@ -319,6 +323,7 @@ def _store_dataset(
             **({IMPORT_OPTIONS: list(source.import_options)} if source.import_options else {}),
             **({CLIENT_FOLDS: True} if source.has_client_folds else {}),
             **({FORECASTS: True} if is_forecast(task) else {}),
+            **({MOSTLY_ZERO: True} if are_mostly_zero(task, np.sum([*state.zeros.values()], axis=0)) else {}),
             **({RECURRING_INPUTS: True} if recurring_share >= MIN_CAVEAT_SHARE else {}),
             **({TRACED: True} if source.has_traced_sides else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),

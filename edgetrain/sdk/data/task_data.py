@@ -20,6 +20,7 @@ import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
+from edgetrain.contracts.datasets import MOSTLY_ZERO
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared, hash_examples
 from edgetrain.datasets.owners import format_client_id
@@ -35,6 +36,7 @@ from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_p
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.without_keras import own_examples
+from edgetrain.tasks.mostly_zero import are_mostly_zero, count_zeros
 from edgetrain.tasks.partition import Split, dirichlet, groups_of
 
 #: Names of the tensors for inputs and labels (`TaskSpec.x`, `TaskSpec.y`).
@@ -101,6 +103,8 @@ def store_split(
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
+    if are_mostly_zero(task, count_zeros(examples.y)):
+        source[MOSTLY_ZERO] = True
     encoding = derive_encoding(task)
     digests = [*(compute_sha256(body) for body, _ in bodies), compute_sha256(test)]
     dataset_id = compute_dataset_id(task.name, {**asdict(split), **serialise_data_settings(task, encoding)}, digests)

@@ -14,6 +14,7 @@ from pathlib import Path
 from edgetrain import keys
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
+from edgetrain.contracts.datasets import MOSTLY_ZERO
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
@@ -26,6 +27,8 @@ from edgetrain.storage.base import ObjectStore, read_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.files.loading import file_of_task
+from edgetrain.tasks.kinds import METRICS_OF_MEANS
+from edgetrain.tasks.mostly_zero import leaves_score_to_data
 
 
 def update_program(
@@ -127,11 +130,13 @@ def task_in_use(federation: Federation, task: Task) -> Task:
 def task_of_data(index: DataIndex | None, task: Task) -> Task:
     """Return the task as its imported data define it.
 
-    The data can give it their labels, a detector's shapes, and weights of examples.
+    The data can give it their labels, a detector's shapes, weights of examples, and a regression's metrics.
     """
     if index is None:
         return task
     task = task.with_labels(index.labels) if index.labels else task
+    if MOSTLY_ZERO in index.source and leaves_score_to_data(task):
+        task = task.changed(metrics=METRICS_OF_MEANS)
     if index.encoding is None:
         return task
     # Labels with other ranks are those of another kind of task, and `check_belong` refuses them.

@@ -21,6 +21,7 @@ from edgetrain.contracts.scaling import Scaling
 from edgetrain.contracts.tasks import TABLE_COLUMNS
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.example_settings import find_task_obstacle
+from edgetrain.inputs.declarations import is_forecast
 from edgetrain.server.validation.run_options import FLAGS
 
 #: A run has at least this many rounds for each that scales,
@@ -53,8 +54,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
     if spec.learner is None or (dp_sgd := find_dp_sgd(spec)) is None or spec.is_standalone:
         return spec
     linear = RescaledLinear.model_validate(spec.learner.settings)
-    # `is_relative` marks a forecast.
-    if linear.is_relative and (obstacle := find_task_obstacle(spec)) is not None:
+    if is_forecast(spec) and (obstacle := find_task_obstacle(spec)) is not None:
         raise InvalidRunInput(obstacle)
     label_scale = _find_label_scale(spec, linear)
     start = f"task {spec.task!r} cannot learn with example_privacy"

@@ -94,7 +94,8 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
         ProgramInvalid: the results differ for another reason, such as a conversion that lost weights.
     """
     # The code that runs a program turns `class_weight` into factors. The check passes random factors of its own.
-    spec = spec.model_copy(update={"class_weight": None})
+    # That code also applies `non_negative`, which is no part of the Keras model.
+    spec = spec.model_copy(update={"class_weight": None, "non_negative": False})
     # `dict.fromkeys` drops the second name if it is LiteRT too, as it is without a plan.
     engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
     rng = np.random.default_rng(SEED)

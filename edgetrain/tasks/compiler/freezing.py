@@ -163,7 +163,7 @@ def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tenso
     if spec.kind == "detection":
         return lambda answer: _objects(answer, only_peaks=not spec.averages_boxes)
     if spec.kind == "regression":
-        return lambda answer: {NUMBERS: answer}
+        return lambda answer: {NUMBERS: tf.nn.relu(answer) if spec.non_negative else answer}
     # The activation that turns the logits into probabilities: "softmax", "sigmoid", or None.
     ending = keras_loss_of(model, spec).ending
     if ending is None:

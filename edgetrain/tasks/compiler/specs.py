@@ -63,6 +63,7 @@ def task_spec(
         thresholds=thresholds_of(task),
         trainer=trainer,
         label_scale=find_label_scale(task),
+        non_negative=task.non_negative is True,
     )
 
 

@@ -29,7 +29,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 from edgetrain.tasks.export.inlining import inline_our_layers
-from edgetrain.tasks.export.keras_files import Weights, compare_outputs
+from edgetrain.tasks.export.keras_files import Weights, bound_answers, compare_outputs
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.models import adapt_to_examples
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
@@ -103,6 +103,7 @@ def build_from_architecture(body: bytes, spec: TaskSpec, weights: Weights, froze
                 setattr(layer, MARK, backbone)
             if hasattr(layer, "finalize_state"):  # Normalization computes values from its weights
                 layer.finalize_state()
+        model = bound_answers(model, spec)
         compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
     except (KeyError, TypeError, ValueError, ProgramInvalid, safetensors.SafetensorError) as error:
         raise NeedsCode(f"its {keys.ARCHITECTURE_FILE} does not give its model ({_shorten(error)})") from error

@@ -71,10 +71,19 @@ def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
     # A training program may have to keep its bytes, because its id is their hash. This file is part of no such id, so
     # it is shrunk as far as possible.
     published = shrink_file(frozen.program)
-    # The model returns logits. `ending` is the final activation that was removed from it, and that the file applies.
-    whole = append_activation(model, model.loss.ending)
+    whole = complete_model(model, spec)
     compare_outputs("the Keras model", lambda x: whole(x, training=False), whole, spec, published)
     return replace(frozen, program=published)
+
+
+def complete_model(model: Any, spec: TaskSpec) -> Any:
+    """Return a model that was trained without its final activation, such as a softmax, with that activation."""
+    return bound_answers(append_activation(model, model.loss.ending), spec)
+
+
+def bound_answers(model: Any, spec: TaskSpec) -> Any:
+    """Return a task's Keras model as versions have it: with `non_negative`, it ends in a ReLU."""
+    return append_activation(model, "relu" if spec.non_negative else None)
 
 
 def write_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
@@ -160,6 +169,7 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
         raise UsageError(changed)
     for name, variable in program_variables(model).items():
         variable.assign(weights[name])
+    model = bound_answers(model, spec)
     try:
         compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
     except ProgramInvalid as error:

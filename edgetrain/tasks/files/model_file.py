@@ -56,6 +56,7 @@ TAKEN: Final = (
 #: Further ones, whose names are also usual for other things, with the type that they need to have.
 TAKEN_IF: Final = (
     ("weighted", bool),
+    ("non_negative", bool),
     ("x", TensorSpec),
     ("columns", Columns),
     ("learner", LearnerSettings),

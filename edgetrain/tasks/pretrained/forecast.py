@@ -49,6 +49,8 @@ AROUND_YEAR: Final = 3
 MIN_FALL: Final = 2.0**-40
 #: The size of the month's waves. The penalty of `Linear` then trusts them less than the other features.
 MONTH_WEIGHT: Final = 0.3
+#: The most means of recent samples from which intermittent readings are forecast.
+MEANS: Final = 6
 
 
 def build_network(settings: Windows, *, non_negative: bool) -> Model:
@@ -101,6 +103,33 @@ def build_network(settings: Windows, *, non_negative: bool) -> Model:
     # This undoes the compression of the output, multiplies it by the usual change, adds `last`, and applies `lowest`.
     forecast = compute_forecast(output, usual_change[:, 0, :1], last[:, 0, :1], lowest[:, 0, :1], ops)
     return Model(window, forecast, name="forecast")
+
+
+def build_network_of_means(settings: Windows) -> Model:
+    """Return the model for intermittent readings, whose layer forecasts their mean.
+
+    The compressed change of `build_network` aims at about the median, which is 0 here. So this layer answers in the
+    readings' own unit. All its features grow with the readings, so series of any level still learn together.
+    """
+    window = Input(settings.shape)
+    series = layers.Flatten()(window[:, :, :1])
+    filters = _Filters(settings)
+    level = ops.mean(series, 1, keepdims=True)
+    # Each of these features raises or lowers the forecast by a share of the window's level.
+    effects = []
+    if len(settings.channels) > 1:
+        others = window[:, :, 1 : len(settings.channels)]
+        others = others - ops.mean(others, 1, keepdims=True)
+        relative = others / ops.maximum(ops.mean(ops.abs(others), 1, keepdims=True), MIN_DIVISOR)
+        effects += [relative[:, -1:], _filter_channels(relative, filters.list_for_others())]
+    if settings.has_calendar:
+        season = layers.Flatten()(window[:, -1:, -1:])
+        effects.append(
+            _apply_month(season) if settings.steps == "months" else _apply_calendar(season, level, settings)[0]
+        )
+    parts = [apply_filters(series, filters.list_means()), *(layers.Flatten()(one) * level for one in effects)]
+    features = layers.Concatenate()(parts) if effects else parts[0]
+    return Model(window, layers.Dense(1, kernel_initializer="zeros", name="mean")(features), name="forecast")
 
 
 def _apply_lags(series: Any, filters: "_Filters") -> tuple[list[Any], Any]:
@@ -242,6 +271,17 @@ class _Filters:
             origin = average(*range(lag + self._ahead, lag + self._ahead + 2 * AROUND_YEAR + 1))
             main += [average(lag), around, around - origin]
         return main
+
+    def list_means(self) -> list[Array]:
+        """Return the filters for the means of ever more recent samples, and of earlier seasons at the same time."""
+        lengths = np.unique(np.geomspace(1, self._length, MEANS).round()).astype(int)
+        means = [self._average(*range(length)) for length in lengths]
+        if self._same_times:
+            means.append(self._average(*self._same_times))
+        if self._year:
+            lag = -self._ahead % self._year
+            means += [self._average(lag), self._average(*range(lag - AROUND_YEAR, lag + AROUND_YEAR + 1))]
+        return means
 
     def list_for_others(self) -> list[Array]:
         """Return the filters that are applied to each channel other than the one that is forecast."""

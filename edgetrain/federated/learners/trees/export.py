@@ -93,7 +93,10 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
         shape = addends.shape[0] + weighted.shape[0], addends.shape[1]
         addends = graph.apply(Operator.CONCATENATION, [addends, weighted], shape, schema.ConcatenationOptionsT())
     total = graph.apply(Operator.SUM, [addends, graph.integers([0])], bias.shape, schema.ReducerOptionsT(keepDims=True))
-    return graph.model({"numbers" if objective.has_numbers else "logits": graph.add(total, bias)})
+    answer = graph.add(total, bias)
+    if objective.non_negative:
+        answer = graph.apply(Operator.MAXIMUM, [answer, graph.stored(np.zeros(bias.shape, np.float32))], bias.shape)
+    return graph.model({"numbers" if objective.has_numbers else "logits": answer})
 
 
 def _compute_terms(graph: _Graph, part: LinearPart, features: Sequence[Feature]) -> Tensor:

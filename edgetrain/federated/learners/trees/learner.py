@@ -180,9 +180,7 @@ class TreesLearner(StandaloneLearner):
         """Return [examples, labels]: a logit for each class or label, or the numbers in their own units."""
         kernels = self.kernels(self.read_forest(model), self._is_category)
         walker = Walker(kernels, encode_features(self.features, x))
-        scores = to_float32(self._compute_scores(walker, len(kernels.forest.roots)))
-        # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
-        return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
+        return self.objective.answer(to_float32(self._compute_scores(walker, len(kernels.forest.roots))))
 
     def export(self, model: Model) -> bytes:
         """Return the forest as a `model.tflite`."""
@@ -203,7 +201,7 @@ class TreesLearner(StandaloneLearner):
             if forest.linear is not None:
                 forest.linear.add_scores(values, scores)
             scores += forest.bias
-            return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
+            return self.objective.answer(scores)
 
         return infer
 

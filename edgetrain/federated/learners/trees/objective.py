@@ -71,6 +71,7 @@ class Objective:
     def __init__(self, spec: TaskSpec) -> None:
         self.has_classes = spec.kind == "classification"
         self.has_numbers = spec.kind == "regression"
+        self.non_negative = spec.non_negative
         #: The number of classes, or else of an example's labels. `outputs` is the number of its scores.
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2
@@ -139,6 +140,13 @@ class Objective:
         weight *= max(labels[1] / labels[0] / UNIT, MIN_SCALE_CHANGE)
         # The scale of the classes is the running mean over the rounds.
         return _make_scales(residual, weight, classes + (self._measure_classes(labels) - classes) / round_number)
+
+    def answer(self, scores: Float32) -> Float32:
+        """Return the model's output for a forest's scores."""
+        if self.non_negative:
+            return np.maximum(scores, 0)
+        # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
+        return np.hstack([np.zeros_like(scores), scores]) if self.is_binary else scores
 
     def measure_unexplained(self, forest: Forest, scales: Scales, terms: Float64) -> float:
         """Return the share of the labels' variance that the forest has left, given the sum of a round's terms."""

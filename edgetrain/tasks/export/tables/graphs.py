@@ -119,6 +119,8 @@ def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Ca
     `read` adds the operators that get a feature, which is a number or a category that splits test.
     """
     scores = compute_scores(graph, forest, list_features(spec), read)
+    if spec.non_negative:
+        return graph.apply("Relu", scores)
     if not Objective(spec).is_binary:
         return scores
     # Two classes have one score. The pads, (rows, columns) before and then after, put a column of zeros in front of it.
