@@ -129,7 +129,7 @@ def build_network_of_means(settings: Windows) -> Model:
         )
     parts = [apply_filters(series, filters.list_means()), *(layers.Flatten()(one) * level for one in effects)]
     features = layers.Concatenate()(parts) if effects else parts[0]
-    return Model(window, layers.Dense(1, kernel_initializer="zeros", name="mean")(features), name="forecast")
+    return Model(window, layers.Dense(1, kernel_initializer="zeros", name="expected")(features), name="forecast")
 
 
 def _apply_lags(series: Any, filters: "_Filters") -> tuple[list[Any], Any]:

@@ -574,3 +574,18 @@ def test_a_property_of_each_site_and_small_whole_numbers_are_not_reported(tmp_pa
         for seed, sector in enumerate(["public", "private"])
     ]
     assert described(sites(tmp_path, *frames)).notes == ()
+
+
+@pytest.mark.parametrize(
+    ("claims", "lowest", "lines"),
+    [(0.2, 0, {"metrics", "non_negative"}), (0.2, -500, {"metrics"}), (1, 0, set())],
+)
+def test_amounts_that_are_mostly_zero_get_a_score_that_rewards_the_mean(tmp_path, claims, lowest, lines):
+    rng = np.random.default_rng(0)
+    amounts = (rng.random(800) < claims) * (rng.lognormal(6, 1.2, 800) + lowest).round(2)
+    frame = pd.DataFrame({"age": rng.integers(20, 90, 800), "amount": amounts})
+    description = described(sites(tmp_path, frame[:300], frame[300:]), min_group=10)
+    amount = by_name(description)["amount"]
+    assert (len(amount.bins), sum(amount.bins)) == (len(amount.edges) + 1, 800)
+    source, _ = propose_task_source(description, "amount", "numbers")
+    assert set(re.findall(r"^(metrics|non_negative) = ", source, re.MULTILINE)) == lines

@@ -45,7 +45,7 @@ def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     found = result.verdict.assessment
     assert found.metric == RMSE
     assert found.scores[MAE] > found.baseline[MAE]
-    assert not result.verdict.is_poor
+    assert "no better" not in str(result.verdict)
 
     new = policies(2000, 1).drop(columns="claims")
     new["power"] *= 2
@@ -53,7 +53,9 @@ def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     assert answers.min() == 0
     folder = result.save("saved", "onnx", columns=True)
     session = onnxruntime.InferenceSession(folder / "model.onnx")
-    inputs = {one.name: new[one.name].to_numpy(np.float32 if "float" in one.type else None) for one in session.get_inputs()}
+    inputs = {
+        one.name: new[one.name].to_numpy(np.float32 if "float" in one.type else None) for one in session.get_inputs()
+    }
     np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=1e-4)
     if model is None:
         np.testing.assert_allclose(result.keras_model()(new.to_numpy(np.float32))[:, 0], answers, atol=1e-4)
@@ -98,7 +100,7 @@ def test_intermittent_demand_is_forecast_by_its_mean(tmp_path):
     days = pd.date_range("2022-01-01", periods=900)
     (tmp_path / "parts").mkdir()
     for number, level in enumerate([0.05, 0.1, 0.2, 0.4, 0.6, 0.8]):
-        demand = rng.poisson(level * np.where(days.dayofweek < 5, 1.3, 0.25))
+        demand = rng.poisson(level * np.where(days.day_of_week < 5, 1.3, 0.25))
         pd.DataFrame({"day": days, "demand": demand}).to_csv(tmp_path / "parts" / f"{number}.csv", index=False)
     options = {**QUICK, "clients": None}
     result = edgetrain.simulate("demand", csv="parts", label_column="demand", ahead="1d", **options)
