@@ -41,7 +41,7 @@ def simulate(data, **options):
 def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     import onnxruntime
 
-    result = simulate(policies(6000, 0), learn="numbers", model=model, rounds=12)
+    result = simulate(policies(12_000, 0), learn="numbers", model=model, rounds=20)
     found = result.verdict.assessment
     assert found.metric == RMSE
     assert found.scores[MAE] > found.baseline[MAE]
