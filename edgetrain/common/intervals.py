@@ -73,6 +73,25 @@ class SourceSums(NamedTuple):
         return max(self.total_squares - 2 * self.mean * self.products + self.mean**2 * self.weight_squares, 0)
 
 
+class Spread(NamedTuple):
+    """A score and its variance, with the effective numbers of the sources and of the examples that it rests on."""
+
+    value: float
+    variance: float
+    sources: float
+    examples: float
+
+    def estimate(self, scale: Scale) -> Interval:
+        """Return the score's interval."""
+        if scale == "share":
+            return estimate_share(self.value, count_independent(*self))
+        margin = compute_margin(self.variance, self.sources)
+        if scale == "any" or self.value <= 0:
+            return self.value - margin, self.value + margin
+        # A test that lacks the few sources with large errors also shows little spread, so the upper end is further.
+        return max(0.0, self.value - margin), self.value + margin * (1 + SKEW * min(margin / self.value, 1))
+
+
 def sum_sources(values: Array, sources: Array, weights: Array | None = None) -> SourceSums:
     """Return the sums for the mean of the rows' `values`."""
     codes = np.unique(sources, return_inverse=True)[1]
@@ -94,6 +113,18 @@ def count_sources(sources: Array, weights: Array | None = None) -> int:
 
 def estimate_mean(sums: SourceSums, scale: Scale, examples: float = math.inf) -> Interval | None:
     """Return the interval of a mean. A share's is no narrower than that of so many independent `examples`."""
+    spread = spread_of_mean(sums, scale, examples)
+    return None if spread is None else spread.estimate(scale)
+
+
+def estimate_score(score: Score, sources: Array, scale: Scale, weights: Array | None = None) -> Interval | None:
+    """Return the interval of any score."""
+    spread = spread_of_score(score, sources, weights)
+    return None if spread is None or (spread.variance == math.inf and scale != "share") else spread.estimate(scale)
+
+
+def spread_of_mean(sums: SourceSums, scale: Scale, examples: float = math.inf) -> Spread | None:
+    """Return how a mean varies between sources, or None for a single source."""
     variance = sums.variance
     if variance == math.inf:
         return None
@@ -102,20 +133,15 @@ def estimate_mean(sums: SourceSums, scale: Scale, examples: float = math.inf) ->
         within = max(sums.products - sums.total_squares, 0)
         likeness = sums.residuals / (sums.residuals + within)
         variance = max(variance, likeness * sums.mean * (1 - sums.mean) / sums.sources)
-    return _estimate(sums.mean, variance, sums.sources, scale, examples)
+    return Spread(sums.mean, variance, sums.sources, examples)
 
 
-def estimate_score(
-    score: Score, sources: Array, scale: Scale, weights: Array | None = None, max_groups: int = MAX_GROUPS
-) -> Interval | None:
-    """Return the interval of any score. `max_groups` bounds how often it is computed."""
-    found = _leave_out([score], sources, weights, max_groups)
+def spread_of_score(score: Score, sources: Array, weights: Array | None = None) -> Spread | None:
+    """Return how any score varies between sources, or None for a single source."""
+    found = _leave_out([score], sources, weights, MAX_GROUPS)
     if found is None:
         return None
-    variance = _measure_variance(found.others[:, 0])
-    if variance == math.inf and scale != "share":
-        return None
-    return _estimate(float(found.whole[0]), variance, found.sources, scale, found.examples)
+    return Spread(float(found.whole[0]), _measure_variance(found.others[:, 0]), found.sources, found.examples)
 
 
 def estimate_difference(
@@ -146,11 +172,14 @@ def estimate_difference(
 
 
 def count_independent(share: float, variance: float, sources: float, examples: float = math.inf) -> float:
-    """Return the effective number of examples of a share with this variance, between `sources` and `examples`."""
+    """Return the effective number of examples of a share with this variance. It is at most `examples`."""
     # From 0 to 1: the variance between sources, as a part of that between examples.
     between = (compute_margin(variance, sources) / Z * sources) ** 2
-    likeness = (between + DOUBT) / (sources * max(share * (1 - share), 0) + DOUBT)
-    return min(sources / min(likeness, 1), examples)
+    spread = max(share * (1 - share), 0)
+    likeness = (between + DOUBT) / (sources * spread + DOUBT)
+    # If the heavy sources are those that differ, they are worth fewer than their weights alone suggest.
+    fewest = min(sources, 1 + spread / variance) if spread and variance else sources
+    return min(sources / likeness if likeness < 1 else fewest, examples)
 
 
 def estimate_share(share: float, examples: float) -> Interval:
@@ -197,16 +226,6 @@ def _compute_t_quantile(freedom: float) -> float:
     # The Cornish-Fisher expansion around the normal quantile, which is too inexact for the degrees in the table.
     terms = Z, (Z**3 + Z) / 4, (5 * Z**5 + 16 * Z**3 + 3 * Z) / 96, (3 * Z**7 + 19 * Z**5 + 17 * Z**3 - 15 * Z) / 384
     return float(sum(term / freedom**power for power, term in enumerate(terms)))
-
-
-def _estimate(value: float, variance: float, sources: float, scale: Scale, examples: float) -> Interval:
-    if scale == "share":
-        return estimate_share(value, count_independent(value, variance, sources, examples))
-    margin = compute_margin(variance, sources)
-    if scale == "any" or value <= 0:
-        return value - margin, value + margin
-    # A test that lacks the few sources with large errors also shows little spread, so the upper end is further away.
-    return max(0.0, value - margin), value + margin * (1 + SKEW * min(margin / value, 1))
 
 
 class _LeftOut(NamedTuple):

@@ -49,6 +49,22 @@ Caveats = Annotated[
     Field(exclude_if=lambda caveats: not caveats, description="Why the figures may not hold for new examples."),
 ]
 
+IsWeighted = Annotated[
+    bool,
+    Field(
+        exclude_if=lambda is_weighted: not is_weighted,
+        description="True if the test examples count by their sample weights. Plain counts stay plain.",
+    ),
+]
+
+
+class ClassWeights(Contract):
+    """The sums of the sample weights of what `ClassCounts` counts."""
+
+    examples: float = Field(ge=0)
+    answers: float = Field(ge=0)
+    right: float = Field(ge=0)
+
 
 class ClassCounts(Contract):
     """A class's or a label's test examples, how often the model has given it, and how often that was right."""
@@ -56,16 +72,22 @@ class ClassCounts(Contract):
     examples: int = Field(ge=0)
     answers: int = Field(ge=0)
     right: int = Field(ge=0)
+    weights: ClassWeights | None = optional("If the examples have sample weights. Recall and precision use these.")
+
+    @property
+    def amounts(self) -> "ClassWeights | ClassCounts":
+        """Return the weights if there are any, and otherwise the counts."""
+        return self.weights or self
 
     @property
     def recall(self) -> float | None:
         """Return the share of its examples that get it, or None if it has none."""
-        return self.right / self.examples if self.examples else None
+        return self.amounts.right / self.amounts.examples if self.amounts.examples else None
 
     @property
     def precision(self) -> float | None:
         """Return the share of its answers that are right, or None if it is never given."""
-        return self.right / self.answers if self.answers else None
+        return self.amounts.right / self.amounts.answers if self.amounts.answers else None
 
 
 class NumberErrors(Contract):
@@ -173,7 +195,9 @@ class AnswerResults(Contract):
         default_factory=dict,
         description="Those that occur, the weakest first. A version's lineage has only the first 30.",
     )
-    never_given: tuple[str, ...] = Field(default=(), description="Classes with several test examples, and no answer.")
+    never_given: tuple[str, ...] = Field(
+        default=(), description="Classes with test examples of several sources, and no answer."
+    )
     confusion: dict[str, dict[str, int]] = Field(
         default_factory=dict,
         description="True class -> answer -> count, without zeros. Empty for more than 20 classes.",
@@ -184,9 +208,14 @@ class AnswerResults(Contract):
         default=(), description="A version's lineage leaves them out."
     )
     caveats: Caveats = ()
-    clients: int | None = optional(
-        "The number of whole clients that were tested. Intervals are then computed over clients."
+    clients: int | None = optional("The number of whole clients that were tested. These are then the sources.")
+    sources: int | None = optional("The number of the test examples' sources, over which the intervals are computed.")
+    are_periods: bool = Field(
+        default=False,
+        exclude_if=lambda are_periods: not are_periods,
+        description="True if the sources are periods of time, as for a forecast.",
     )
+    is_weighted: IsWeighted = False
     untrained: tuple[str, ...] = Field(
         default=(), exclude_if=lambda names: not names, description="Classes with test examples, and none for training."
     )
@@ -242,7 +271,7 @@ class Assessment(AnswerResults):
         """
         if self.trades:
             return self.trades[0].label
-        sizes = {name: counts.examples for name, counts in self.classes.items()}
+        sizes = {name: counts.amounts.examples for name, counts in self.classes.items()}
         return min(sizes, key=sizes.__getitem__) if len({*sizes.values()}) > 1 else None
 
     def list_tested_classes(self) -> set[str]:

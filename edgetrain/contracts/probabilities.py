@@ -48,7 +48,10 @@ class TradeRow(Contract):
 
 
 class Trade(Contract):
-    """The finds and false alarms of one class at several thresholds. The other classes keep their proportions."""
+    """The finds and false alarms of one class at several thresholds. The other classes keep their proportions.
+
+    With sample weights, both are sums of weights, in the unit of the mean weight of the class's examples.
+    """
 
     label: str
     examples: int = Field(ge=1, description="Its test examples.")

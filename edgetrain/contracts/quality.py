@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, Self
 
 from pydantic import Field
 
-from edgetrain.contracts.assessment import ByClient, Caveats, ClientResults, TestedBy
+from edgetrain.contracts.assessment import ByClient, Caveats, ClientResults, IsWeighted, TestedBy
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.single_examples import drop_examples
@@ -60,11 +60,11 @@ class Findings(BoxCounts):
         "How many independent images these are worth, if they have sources or weights.", ge=0
     )
     ap50: float
-    clients: int | None = optional(
-        "The number of whole clients that were tested. Intervals are then computed over clients."
-    )
+    clients: int | None = optional("The number of whole clients that were tested. These are then the sources.")
+    sources: int | None = optional("The number of the images' sources.")
+    is_weighted: IsWeighted = False
     interval: tuple[float, float] | None = optional(
-        "The range that has the true AP50 with 95 % confidence, over `clients`."
+        "The range that has the true AP50 with 95 % confidence, over the sources."
     )
     classes: dict[str, BoxCounts] = Field(
         default_factory=dict,

@@ -13,6 +13,7 @@ training, and in the Python API. `findings_of` also works on the counts in clien
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import compress
 from typing import Final
 
@@ -22,11 +23,12 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
-from edgetrain.common.intervals import estimate_score
+from edgetrain.common.intervals import count_independent, count_sources, spread_of_score
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
 from edgetrain.models.detection.detections import Detection
-from edgetrain.models.detection.scoring import average_precision, errors_by_image
+from edgetrain.models.detection.scoring import Matches, errors_by_image, matches_of, weigh_precision
 from edgetrain.models.detection.thresholds import ScoreCounts, counts_by_class
 
 #: For each image, its detections.
@@ -36,8 +38,8 @@ Detected = Sequence[Sequence[Detection]]
 Objects = npt.NDArray[np.float32]
 #: The number of worst images that a report shows.
 SHOWN: Final = 12
-#: The AP50's interval needs one more computation of it for each group of clients. This is the most groups.
-MAX_GROUPS: Final = 10
+#: In an interval, an image without objects counts as so many, because it can only show wrong boxes.
+EMPTY_IMAGE: Final = 0.1
 
 
 def findings_of(
@@ -69,6 +71,7 @@ def findings_in(
     min_score: float,
     clients: Sequence[int] = (),
     owners: Sequence[str] = (),
+    beside: Mapping[str, Array] | None = None,
 ) -> Findings:
     """Return a detector's results on test images.
 
@@ -77,22 +80,53 @@ def findings_in(
         objects: the true objects, [images, most, 6].
         labels: the names of the classes.
         min_score: the score threshold.
-        clients: the client of each image, if whole clients are tested. The AP50 then gets an interval over them.
+        clients: the client of each image, if whole clients are tested. These are then the sources.
         owners: the name of each image's client, for the results by client.
+        beside: the dict of labels. Its weights count in the AP50, which gets an interval over its sources.
     """
-
-    def score(rows: Array) -> float:
-        """Return the AP50 of the images that the boolean mask `rows` selects."""
-        return average_precision([*compress(detected, rows)], objects[rows], labels)["ap50"]
-
-    ap50 = average_precision(detected, objects, labels)["ap50"]
-    client_count = len({*clients})
+    beside = beside or {}
+    weights = beside.get(SAMPLE_WEIGHT, np.ones(len(objects)))
+    sources = np.asarray(clients) if clients else beside.get(SOURCES)
+    if not weights.all():
+        detected, owners = [*compress(detected, weights)], [*compress(owners, weights)]
+        sources = None if sources is None else sources[weights > 0]
+        objects, weights = objects[weights > 0], weights[weights > 0]
+    matches = matches_of(detected, objects, labels)
+    ap50 = weigh_precision(matches, weights)["ap50"]
     findings = findings_of(
         counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50
     )
-    interval = estimate_score(score, np.array(clients), "share", max_groups=MAX_GROUPS)
     by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None
-    return findings.model_copy(update={"clients": client_count or None, "interval": interval, "by_client": by_client})
+    findings = findings.model_copy(update={"by_client": by_client, "is_weighted": len(np.unique(weights)) > 1})
+    if sources is None:
+        return findings
+    findings = _add_interval(findings, matches, sources, weights)
+    return findings.model_copy(update={"clients": findings.sources if clients else None})
+
+
+def _add_interval(findings: Findings, matches: Mapping[int, Matches], sources: Array, weights: Array) -> Findings:
+    """Add the number of sources, and the AP50's interval over them."""
+    # Only one overlap is needed, which takes a tenth of the time.
+    at_half = {label: replace(one, right=one.right[:1], wrong=one.wrong[:1]) for label, one in matches.items()}
+    # A source counts by its objects, as it does in the AP50.
+    objects = np.bincount(
+        np.concatenate([np.arange(0), *(one.object_images for one in matches.values())]), minlength=len(weights)
+    )
+    spread = spread_of_score(
+        lambda rows: weigh_precision(at_half, weights * rows)["ap50"],
+        sources,
+        weights * np.maximum(objects, EMPTY_IMAGE),
+    )
+    fields = {"sources": count_sources(sources), "effective_examples": 1.0}
+    if spread is None or not findings.objects:
+        return findings.model_copy(update=fields)
+    # An image with many objects says more than one example that is right or wrong.
+    interval = spread._replace(examples=spread.examples * findings.objects / np.count_nonzero(objects)).estimate(
+        "share"
+    )
+    return findings.model_copy(
+        update={**fields, "interval": interval, "effective_examples": count_independent(*spread)}
+    )
 
 
 def _rank_by_f1(

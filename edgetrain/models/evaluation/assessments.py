@@ -13,7 +13,7 @@ summary, a warning and advice.
 - `constant` is the constant answer if that is a class. `classes` counts each class's test `examples`, the model's
   `answers` with that class, and the `right` ones. A model of numbers has errors for each output in `numbers` instead.
 - `never_given` are classes that the model never answers, and `untrained` those without training examples.
-- `clients` is set if whole clients were tested. The intervals are then computed over these.
+- `sources` is set if the test examples have any, and `clients` if these are whole clients. The intervals are over them.
 
 `metrics` are the task's own metrics, with which the version is published. `remedy` names settings that may train the
 model better, in words that follow "Try". A class is *rare* with less than `RARE` times the commonest one's examples.
@@ -22,15 +22,15 @@ model better, in words that follow "Try". A class is *rare* with less than `RARE
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.common.text.figures import counted, format_metric, name_metric
+from edgetrain.common.text.figures import counted, format_metric, format_percent, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of
-from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
+from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment, ClassCounts
 from edgetrain.contracts.metrics import ACCURACIES, is_score, main_metric, noise_words
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
+from edgetrain.models.evaluation.detectors import TESTED_BY, describe_sources, name_source
 from edgetrain.models.evaluation.heads import combine_head_verdicts
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 from edgetrain.models.evaluation.probabilities import write_thresholds_line
@@ -40,8 +40,8 @@ from edgetrain.models.evaluation.probabilities import write_thresholds_line
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
-#: With at least this many test examples, a model of numbers is poor if its confidence interval includes the constant
-#: answer's error.
+#: With at least this many independent test examples, a model of numbers is poor if its confidence interval includes
+#: the constant answer's error.
 MANY_EXAMPLES: Final = 500
 FORECAST: Final = (
     "If the rows are readings over time, forecast them from their past: use a new task name and, "
@@ -135,7 +135,8 @@ def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -
 
 
 def _describe_examples(found: AnswerResults) -> str:
-    return counted(found.examples, "test example") + TESTED_BY[found.tested_by] + describe_test_clients(found.clients)
+    examples = counted(found.examples, "weighted test example" if found.is_weighted else "test example")
+    return examples + TESTED_BY[found.tested_by] + describe_sources(found)
 
 
 def name_main_score(found: AnswerResults) -> str:
@@ -184,9 +185,11 @@ def _judge_results(
     )
     low, high = found.intervals.get(judged_metric, (1, 0))  # without an interval, an empty one
     is_in_doubt = not is_no_better and low <= found.baseline[judged_metric] <= high
-    # An interval that includes the constant answer is a fault only for numbers on many examples. With few examples, or
-    # an interval over clients, the summary only mentions it.
-    has_many_numbers = bool(found.numbers) and found.examples >= MANY_EXAMPLES and not found.clients
+    # An interval that includes the constant answer is a fault only for numbers on many sources. With few, the summary
+    # only mentions it.
+    sources = found.sources or found.clients
+    independent = min(filter(None, (sources, found.effective_examples)), default=found.examples)
+    has_many_numbers = bool(found.numbers) and independent >= MANY_EXAMPLES
     scores = found.scores if value is None else {name: value, **found.scores}
     naive = compare_with_naive(scores, found)
 
@@ -206,7 +209,7 @@ def _judge_results(
 
     result += f"; {answer} gives {constant_score}"
     if is_in_doubt and not has_many_numbers:
-        result += f", which so few {'clients' if found.clients else 'examples'} cannot rule out"
+        result += f", which so few {name_source(found) if sources else 'example'}s cannot rule out"
     if naive is not None:
         result += f", and {naive.describe(judged_metric)}"
     return Verdict(
@@ -226,8 +229,8 @@ def _describe_interval(found: AnswerResults, metric: str) -> str:
         return ""
     low, high = (format_metric(metric, end) for end in interval)
     confidence = "95 % confidence"
-    if found.clients:
-        confidence += ", over clients"
+    if found.sources or found.clients:
+        confidence += f", over {name_source(found)}s"
     return f" ({low.removesuffix(' %')} to {high} with {confidence})"
 
 
@@ -247,22 +250,31 @@ def _describe_weakest(found: AnswerResults) -> str:
     name, counts = next(iter(found.classes.items()), ("", None))
     if counts is None or counts.right == counts.examples:
         return ""
-    weakest = f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}'
+    weakest = f' The weakest class is "{name}": it finds {_describe_finds(counts)}'
     rare = _find_class_of_false_alarms(found)
     if rare is None:
         return f"{weakest}."
     counts = found.classes[rare]
     alarms = counted(counts.answers - counts.right, "false alarm")
+    if counts.weights is not None:
+        alarms = f"a precision of {format_percent(counts.precision or 0, 0)}"
     if rare == name:
         return f"{weakest}, with {alarms}."
-    return f'{weakest}. Of the rare class "{rare}", it finds {counts.right:,} of {counts.examples:,}, with {alarms}.'
+    return f'{weakest}. Of the rare class "{rare}", it finds {_describe_finds(counts)}, with {alarms}.'
+
+
+def _describe_finds(counts: ClassCounts) -> str:
+    if counts.weights is None:
+        return f"{counts.right:,} of {counts.examples:,}"
+    return f"{format_percent(counts.recall or 0, 0)} by weight"
 
 
 def _find_class_of_false_alarms(found: AnswerResults) -> str | None:
     """Return the rare class with the lowest precision, among those that are given too often and are mostly wrong."""
-    commonest = max(counts.examples for counts in found.classes.values())
+    amounts = {name: counts.amounts for name, counts in found.classes.items()}
+    commonest = max(counts.examples for counts in amounts.values())
     precisions = {}
-    for name, counts in found.classes.items():
+    for name, counts in amounts.items():
         # Its answers outnumber its examples, and more than half of them are wrong.
         if 0 < counts.examples < RARE * commonest and counts.answers > max(2 * counts.right, counts.examples):
             precisions[name] = counts.right / counts.answers
@@ -308,9 +320,10 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
             "If the rare classes matter most, make `balanced_accuracy` the first of the task's `metrics`."
         )
     # These are the sizes of the classes that the model never answers. If all are rare, lower thresholds may help.
-    missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
+    missed = [found.classes[name].amounts.examples for name in found.never_given if name in found.classes]
     # The constant answer's accuracy is the share of its class.
-    constant_class_size = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
+    total = sum(one.amounts.examples for one in found.classes.values()) if found.is_weighted else found.examples
+    constant_class_size = 0 if found.constant is None else total * baseline.get("accuracy", 0)
     if missed and max(missed) < RARE * constant_class_size:
         return (
             f"Give the rare classes lower thresholds, as by `{write_thresholds_line(found)}` in the task's file, "

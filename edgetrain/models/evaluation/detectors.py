@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_percent
+from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured
 from edgetrain.contracts.verdicts import Verdict
 
@@ -68,9 +69,7 @@ def judge_detector(
         test = quality.test
         is_poor = min(test.ap50, test.f1) < POOR
         result = f"it {_result(test)}"
-        images = (
-            counted(test.pictures, "test image") + TESTED_BY[quality.tested_by] + describe_test_clients(test.clients)
-        )
+        images = counted(test.pictures, "test image") + TESTED_BY[quality.tested_by] + describe_sources(test)
         summary = (
             f"At the threshold {quality.min_score:g} {result}. That is on {images}; {CHOSEN_ON[quality.chosen_on]}."
         )
@@ -85,14 +84,20 @@ def judge_detector(
     )
 
 
-def describe_test_clients(clients: int | None) -> str:
-    """Return the words after a number of test examples that name how many whole clients they are from.
+def name_source(found: AnswerResults | Findings) -> str:
+    """Return the word for one of the test's sources."""
+    if found.clients:
+        return "client"
+    return "period" if isinstance(found, AnswerResults) and found.are_periods else "source"
 
-    `clients` is None if the test set does not consist of whole clients, and the result is then empty.
-    """
-    if clients == 1:
-        return " of one client, which cannot show how much clients differ"
-    return f" of {clients:,} clients" if clients else ""
+
+def describe_sources(found: AnswerResults | Findings) -> str:
+    """Return the words after a number of test examples that say how many sources they have; "" if they have none."""
+    sources = found.sources or found.clients
+    name = name_source(found)
+    if sources == 1:
+        return f" of one {name}, which cannot show how much {name}s differ"
+    return f" of {sources:,} {name}s" if sources else ""
 
 
 def counts_in_words(counts: BoxCounts) -> str:
@@ -113,8 +118,9 @@ def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:
 def _result(findings: Findings) -> str:
     """Return the words that follow "it": the counts, and the AP50 with its confidence interval if there is one."""
     ends = findings.interval
-    interval = "" if ends is None else f", {ends[0]:.3f} to {ends[1]:.3f} with 95 % confidence, over clients"
-    return f"{counts_in_words(findings)} (AP50 {findings.ap50:.3f}{interval})"
+    confidence = f"95 % confidence, over {name_source(findings)}s"
+    interval = "" if ends is None else f", {ends[0]:.3f} to {ends[1]:.3f} with {confidence}"
+    return f"{counts_in_words(findings)} ({'weighted ' * findings.is_weighted}AP50 {findings.ap50:.3f}{interval})"
 
 
 def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:

@@ -142,8 +142,8 @@ def _advise_on_miscalibration(fault: Miscalibration, found: Assessment, *, is_pr
 
 def write_thresholds_line(found: AnswerResults) -> str:
     """Return the line of a task's file that gives each rare class its share of the test examples as its threshold."""
-    sizes = {name: counts.examples for name, counts in found.classes.items() if counts.examples}
-    total = max(found.examples, sum(sizes.values()))
+    sizes = {name: counts.amounts.examples for name, counts in found.classes.items() if counts.examples}
+    total = max(0 if found.is_weighted else found.examples, sum(sizes.values()))
     rarest_first = sorted(sizes, key=sizes.__getitem__)
     # A class is rare below the share `RARE` of the commonest class's examples. If none is, the line names the smallest.
     rare = [name for name in rarest_first if sizes[name] < RARE * max(sizes.values())] or rarest_first[:1]

@@ -69,6 +69,10 @@ class SelfTrainingProgram(Protocol):
         """
         ...
 
+    def evaluates_weights(self) -> bool:
+        """Return whether the trainer's `evaluate` takes the examples' sample weights."""
+        ...
+
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
     ) -> Generator[tuple[Array, Array], None, None]:

@@ -341,7 +341,9 @@ def _has_read(module: ModuleType) -> bool:
 
 def _accepts(function: Callable[..., Any], arguments: tuple[str, ...]) -> bool:
     try:
-        inspect.signature(function).bind(*arguments)
+        signature = inspect.signature(function)
+        is_weighted = arguments == FIRST and SAMPLE_WEIGHT in signature.parameters
+        signature.bind(*arguments, **({SAMPLE_WEIGHT: None} if is_weighted else {}))
     except (TypeError, ValueError):
         return False
     return True

@@ -27,7 +27,7 @@ class Echo:
     def counted(self, x):
         return x[..., 0] != 0 if self.spec.masked else None
 
-    def loss(self, weights, x, y):
+    def loss(self, weights, x, y, sample_weight=None):
         return float(np.abs(x).mean(dtype=np.float64))
 
     def measure(self, labels, answers, counted):

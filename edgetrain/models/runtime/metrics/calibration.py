@@ -6,13 +6,13 @@ enough to matter, and too large to be chance.
 """
 
 import math
-from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.intervals import count_effective, count_independent, sum_sources
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.probabilities import Miscalibration
 
@@ -28,7 +28,7 @@ MIN_EXTRA_ERRORS: Final = 0.05
 
 
 def find_miscalibration(
-    spec: TaskSpec, truth: Array, probabilities: Array, clients: Sequence[int] = ()
+    spec: TaskSpec, truth: Array, probabilities: Array, sources: Array | None = None, weights: Array | None = None
 ) -> Miscalibration | None:
     """Return the most shifted class, or else the model's overconfidence, or None.
 
@@ -36,7 +36,8 @@ def find_miscalibration(
         spec: the task's spec.
         truth: each example's class.
         probabilities: the model's probabilities, [examples, classes].
-        clients: the client of each example, if whole clients are tested.
+        sources: each example's source, if they have any.
+        weights: each example's sample weight, if they have any.
     """
     examples, classes = probabilities.shape
     # The result is published, and a figure from fewer examples could reveal something about single ones.
@@ -44,18 +45,18 @@ def find_miscalibration(
         return None
     is_true = truth[:, None] == np.arange(classes)
     first = int(classes == 2)  # of two classes only the second is tested, because the first mirrors it
-    effects = _estimate_design_effects(is_true, probabilities, clients)
-    sums = probabilities.sum(0)[first:], is_true.sum(0)[first:]
-    if (shifted := find_shifted_class(spec, *sums, examples, effects[first:])) is not None:
+    effects = _estimate_design_effects(is_true, probabilities, sources, weights)
+    expected_sums, observed = (examples * np.average(values, 0, weights)[first:] for values in (probabilities, is_true))
+    if (shifted := find_shifted_class(spec, expected_sums, observed, examples, effects[first:])) is not None:
         return shifted
     # No class is shifted, so test for overconfidence. A doubt is the model's own probability of being wrong.
     is_wrong = probabilities.argmax(1) != truth
     doubts = 1 - probabilities.max(1)
-    errors = float(is_wrong.mean())
-    expected = float(doubts.mean())
+    errors = float(np.average(is_wrong, 0, weights))
+    expected = float(np.average(doubts, 0, weights))
     if errors < max(MIN_ERROR_FACTOR * expected, expected + MIN_EXTRA_ERRORS):
         return None
-    (effect,) = _estimate_design_effects(is_wrong[:, None], doubts[:, None], clients)
+    (effect,) = _estimate_design_effects(is_wrong[:, None], doubts[:, None], sources, weights)
     if not _is_beyond_chance(errors, expected, examples / effect, tests=1):
         return None
     # Without a `label`, the figures are the mean confidence and the accuracy. `has_class_weight` would name the task's
@@ -127,22 +128,25 @@ def _is_beyond_chance(share: float, mean: float, examples: float, *, tests: int)
     return examples * divergence > math.log(tests / FALSE_ALARM_RATE)
 
 
-def _estimate_design_effects(happened: Array, probabilities: Array, clients: Sequence[int]) -> Array:
-    """Return each column's design effect: the factor by which differences between clients raise its sum's variance.
+def _estimate_design_effects(
+    happened: Array, probabilities: Array, sources: Array | None, weights: Array | None
+) -> Array:
+    """Return each column's design effect: the number of examples, divided by the independent ones that they are worth.
 
-    It is at least 1. Dividing the number of examples by it gives the number of independent examples that they are
-    worth. `happened` (booleans) and `probabilities` are [examples, columns], and `clients` has each example's client or
-    is empty.
+    `happened` (booleans) and `probabilities` are [examples, columns].
     """
-    # `codes` numbers each example's client from 0.
-    _, codes, sizes = np.unique(np.asarray(clients, np.int64), return_inverse=True, return_counts=True)
-    if len(sizes) < 2:
-        return np.ones(happened.shape[1])
-    residuals = happened - probabilities
-    residuals -= residuals.mean(0)
-    by_client = np.zeros((len(sizes), residuals.shape[1]))
-    np.add.at(by_client, codes, residuals)
-    # The variance of a column's sum, estimated from the clients' totals, with Bessel's correction. It is divided by the
-    # variance that independent examples would give.
-    between = (by_client**2).sum(0) * len(sizes) / (len(sizes) - 1)
-    return np.asarray(np.maximum(between / np.maximum((residuals**2).sum(0), 1e-12), 1))
+    examples, columns = happened.shape
+    if sources is None and weights is None:
+        return np.ones(columns)
+    codes = np.arange(examples) if sources is None else np.unique(sources, return_inverse=True)[1]
+    most = examples if weights is None else count_effective(weights)
+    effects = []
+    for events, chances in zip(happened.T, probabilities.T, strict=True):
+        share = float(np.average(events, 0, weights))
+        residuals = events - chances
+        sums = sum_sources(residuals, codes, weights)
+        # A model may know how sources differ. So the variance is that of its residuals, brought to the share's scale.
+        spread = max(float(np.average((residuals - sums.mean) ** 2, 0, weights)), 1e-12)
+        variance = sums.variance * share * (1 - share) / spread
+        effects.append(examples / (count_independent(share, variance, sums.sources, most) if codes.any() else 1))
+    return np.array(effects)

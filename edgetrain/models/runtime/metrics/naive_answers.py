@@ -17,6 +17,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
 from edgetrain.contracts.metrics import MAE, RMSE, choose_naive_metric
 from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
+from edgetrain.models.runtime.metrics.number_metrics import average_rows
 
 #: The name of the naive answer if several numbers are predicted.
 BEST_OF_EACH: Final = "one input for each number"
@@ -57,7 +58,7 @@ def name_naive_forecasts(spec: TaskSpec) -> list[str]:
 
 
 def score_naive_answers(
-    spec: TaskSpec, metric: str, answers: Mapping[str, Array], labels: Array
+    spec: TaskSpec, metric: str, answers: Mapping[str, Array], labels: Array, weights: Array | None = None
 ) -> dict[str, dict[str, float]]:
     """Return errors by the naive answer's name: of all answers for a forecast, and otherwise of the best one.
 
@@ -74,17 +75,17 @@ def score_naive_answers(
     if _is_autoencoder(spec, finite, truths):
         return {}
     compared = choose_naive_metric(metric)
-    best = [_choose_best(finite, truth, compared) for truth in truths]
+    best = [_choose_best(finite, truth, compared, weights) for truth in truths]
     if len(truths) > 1:
-        return {BEST_OF_EACH: measure_errors(np.stack([finite[name] for name in best]), truths)}
+        return {BEST_OF_EACH: measure_errors(np.stack([finite[name] for name in best], 1), truths.T, weights)}
     names = [*finite] if is_forecast(spec) else best
-    return {name: measure_errors(finite[name], truths) for name in names}
+    return {name: measure_errors(finite[name], truths, weights) for name in names}
 
 
-def measure_errors(answers: Array, labels: Array) -> dict[str, float]:
-    """Return the mean absolute and the root mean squared error."""
+def measure_errors(answers: Array, labels: Array, weights: Array | None = None) -> dict[str, float]:
+    """Return the mean absolute and the root mean squared error of answers [examples, ...], by the examples' weights."""
     errors = answers.astype(np.float64) - labels.reshape(answers.shape)
-    return {MAE: float(np.abs(errors).mean()), RMSE: math.sqrt(np.mean(errors**2))}
+    return {MAE: average_rows(np.abs(errors), weights), RMSE: math.sqrt(average_rows(errors**2, weights))}
 
 
 def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array) -> bool:
@@ -102,8 +103,8 @@ def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array)
     }
 
 
-def _choose_best(answers: Mapping[str, Array], truth: Array, metric: str) -> str:
-    return min(answers, key=lambda name: measure_errors(answers[name], truth)[metric])
+def _choose_best(answers: Mapping[str, Array], truth: Array, metric: str, weights: Array | None) -> str:
+    return min(answers, key=lambda name: measure_errors(answers[name], truth, weights)[metric])
 
 
 def _locate_numbers(spec: TaskSpec) -> dict[str, int]:

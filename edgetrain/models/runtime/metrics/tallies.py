@@ -53,16 +53,17 @@ from edgetrain.models.detection.findings import findings_of
 from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.models.runtime.metrics.assessing import (
     assess_answers,
-    assess_counts,
-    assess_errors,
     assess_metrics,
+    note_unweighted,
     with_head_results,
 )
 from edgetrain.models.runtime.metrics.calibration import find_shifted_class
+from edgetrain.models.runtime.metrics.class_results import assess_counts
 from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
 from edgetrain.models.runtime.metrics.head_tallies import find_head_recipe, list_verdict_parts, select_head_sums
 from edgetrain.models.runtime.metrics.heads import describe_as_task
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
+from edgetrain.models.runtime.metrics.number_results import assess_errors
 from edgetrain.models.runtime.metrics.tally_parts import (
     Formula,
     Part,
@@ -398,8 +399,8 @@ def assess_on(
 ) -> Assessment:
     """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`.
 
-    If whole clients are the test set, `clients` has a number for each example's client, and intervals are computed over
-    clients. `owners` has the name of each example's client, for the results by client.
+    If whole clients are the test set, `clients` has a number for each example's client, and these are the sources.
+    `owners` has the name of each example's client, for the results by client.
     """
     if program.spec.reads_own_data:
         return assess_tally(program.spec, tally_of(program, weights, x, y, detailed=True), detailed=True)
@@ -408,10 +409,13 @@ def assess_on(
     else:
         found = tested(program, weights, x, y)
     if found is None:
-        return assess_metrics(program.spec, metrics, len(x), clients)
-    return assess_answers(
-        program.spec, metrics, found.labels, found.answers, found.counted, clients, owners, as_array(x)
-    )
+        assessment = assess_metrics(program.spec, metrics, len(x), clients, y)
+    else:
+        assessment = assess_answers(
+            program.spec, metrics, found.labels, found.answers, found.counted, clients, owners, as_array(x), y
+        )
+    is_weighed = isinstance(program, SelfTrainingProgram) and assessment.is_weighted and program.evaluates_weights()
+    return assessment if is_weighed else note_unweighted(assessment, program.spec)
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:

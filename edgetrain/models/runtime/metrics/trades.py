@@ -34,28 +34,32 @@ ROUND_THRESHOLDS: Final = (*_LOW, 0.5, *(round(1 - low, 4) for low in reversed(_
 MAX_ROWS: Final = 8
 MAX_TRADES: Final = 5
 
-#: Returns the finds and the false alarms of a class at a threshold.
-CountAt = Callable[[float], tuple[int, int]]
+#: Returns the finds and the false alarms of a class at a threshold, and the number of its answers. With sample weights,
+#: the first two are weighted.
+CountAt = Callable[[float], tuple[float, float, int]]
 
 
-def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ...]:
+def count_trades(spec: TaskSpec, truth: Array, logits: Array, weights: Array | None = None) -> tuple[Trade, ...]:
     """Return a table for each rare class, from the true classes [examples] and the `logits` [examples, classes]."""
     current = normalize_thresholds(spec.thresholds, len(spec.labels))
+    weights = np.ones(len(truth)) if weights is None else weights
     sizes = np.bincount(truth, minlength=len(current))
+    amounts = np.bincount(truth, weights, len(current))
 
-    def count_at(label: int, threshold: float) -> tuple[int, int]:
+    def count_at(label: int, threshold: float) -> tuple[float, float, int]:
         thresholds = spec.thresholds
         if threshold != current[label]:
             # The thresholds of all classes add up to 1, so the others make room in proportion.
             thresholds = replace_thresholds(spec.labels, current, {spec.labels[label]: threshold})
-        # The true classes of the examples for which this class is predicted.
-        truths = truth[decide_classes(logits, thresholds, are_logits=True) == label]
-        finds = int(np.count_nonzero(truths == label))
-        return finds, len(truths) - finds
+        is_given = decide_classes(logits, thresholds, are_logits=True) == label
+        # In this unit, the class's examples weigh as much as their number.
+        unit = amounts[label] / sizes[label]
+        finds, alarms = (float(weights[is_given & rows].sum() / unit) for rows in (truth == label, truth != label))
+        return finds, alarms, int(is_given.sum())
 
     trades = (
         _tabulate(spec.labels[label], int(sizes[label]), len(truth), current[label], partial(count_at, label))
-        for label in _list_rare_classes(current, sizes.tolist())
+        for label in _list_rare_classes(current, amounts.tolist())
     )
     return tuple(trade for trade in trades if trade is not None)
 
@@ -85,19 +89,20 @@ def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Ar
     class_histogram, others_histogram = histograms if label else histograms[::-1]
     class_logits = logits if label else -logits
 
-    def count_at(threshold: float) -> tuple[int, int]:
+    def count_at(threshold: float) -> tuple[float, float, int]:
         if threshold == current[label]:
-            return right[label], answers[label] - right[label]
+            return right[label], answers[label] - right[label], answers[label]
         # With two classes, a class is predicted if its probability reaches its threshold. The logarithm is that
         # threshold's logit. All examples of a bin count on the same side, which makes the result an estimate.
         is_given = class_logits >= math.log(threshold / (1 - threshold))
-        return int(class_histogram[is_given].sum()), int(others_histogram[is_given].sum())
+        finds, alarms = int(class_histogram[is_given].sum()), int(others_histogram[is_given].sum())
+        return finds, alarms, finds + alarms
 
     trade = _tabulate(spec.labels[label], sizes[label], sum(sizes), current[label], count_at)
     return () if trade is None else (trade.model_copy(update={"is_estimate": True}),)
 
 
-def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> list[int]:
+def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[float]) -> list[int]:
     """Return the indices of the classes that get a table, the rarest first.
 
     Of two classes, one is always chosen. A class without test examples is left out.
@@ -128,19 +133,19 @@ def _tabulate(label: str, examples: int, total: int, current: float, count_at: C
     counts = {candidate: count_at(candidate) for candidate in (current, *others)}
     # A threshold cuts the examples into those that get the class and those below. `select_cuts` keeps, nearest first,
     # the cuts that leave `limits.MIN_GROUP` examples between any two. There are spare candidates for that.
-    below = [total - sum(counts[candidate]) for candidate in others]
-    kept = select_cuts(below, total, limits.MIN_GROUP, [total - sum(counts[current])])[: MAX_ROWS - 1]
+    below = [total - counts[candidate][2] for candidate in others]
+    kept = select_cuts(below, total, limits.MIN_GROUP, [total - counts[current][2]])[: MAX_ROWS - 1]
     if not kept:
         return None
     rows = []
     for threshold in sorted([current, *(others[at] for at in kept)]):
-        found, false_alarms = counts[threshold]
+        found, false_alarms, _ = counts[threshold]
         answers = found + false_alarms
         rows.append(
             TradeRow(
                 threshold=threshold,
-                found=found,
-                false_alarms=false_alarms,
+                found=round(found),
+                false_alarms=round(false_alarms),
                 precision=found / answers if answers else None,
                 is_current=threshold == current,
             )

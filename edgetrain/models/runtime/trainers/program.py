@@ -14,10 +14,12 @@ that it returns. A `Delivery` fetches such files by their checksums. `blamed` co
 including `Misused`, into the given class of error.
 """
 
+import inspect
 import math
 import time
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import wraps
 from itertools import islice
 from numbers import Integral
 from pathlib import Path
@@ -166,9 +168,7 @@ class TrainerProgram:
             DP_SGD: DpSgd.of(settings, len(x)),
         }
         if SAMPLE_WEIGHT in takes:
-            offered[SAMPLE_WEIGHT] = np.array(
-                y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32
-            )
+            offered[SAMPLE_WEIGHT] = self._copy_sample_weights(x, y)
         try:
             keyword_arguments = {name: offered[name] for name in takes} | convert_values(
                 settings.tunable or {}, self._tunable
@@ -224,10 +224,21 @@ class TrainerProgram:
             return {}
         with self._calling("evaluate", self._arguments(weights, x, y), TaskInvalid) as evaluate:
             # Only the wrapper of a Flower app counts its examples, and it passes the round on to the app.
-            returned = evaluate(round=x.round) if self._trainer.counts and isinstance(x, OwnData) else evaluate()
+            settings: dict[str, Any] = {"round": x.round} if self._trainer.counts and isinstance(x, OwnData) else {}
+            if SAMPLE_WEIGHT in inspect.signature(evaluate).parameters:
+                settings[SAMPLE_WEIGHT] = self._copy_sample_weights(x, y)
+            returned = evaluate(**settings)
             counted = {EXAMPLES: examples_in("evaluate", returned, least=0)} if self._trainer.counts else {}
             metrics = {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
             return {**metrics, **counted}
+
+    def evaluates_weights(self) -> bool:
+        """Return whether the user's `evaluate` has the parameter `sample_weight`."""
+        with self._module(TaskInvalid) as module:
+            return bool(self.spec.evaluated) and SAMPLE_WEIGHT in inspect.signature(module.evaluate).parameters
+
+    def _copy_sample_weights(self, x: Inputs, y: Mapping[str, Array]) -> Float32:
+        return np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32)
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
@@ -269,9 +280,10 @@ class TrainerProgram:
             if isinstance(data := positional[-1], OwnData):
                 with blamed(f"read of {data.reading.folder}", module.read, self._files, kind):
                     positional[-1] = read_again(module.read, data)
+            function = getattr(module, name)
             try:
-                with blamed(name, getattr(module, name, None), self._files, kind), seeded(seed):
-                    yield lambda **settings: getattr(module, name)(*positional, **settings)
+                with blamed(name, function, self._files, kind), seeded(seed):
+                    yield wraps(function)(lambda **settings: function(*positional, **settings))
             finally:
                 positional.clear()
 
