@@ -17,6 +17,8 @@ NOTATIONS: Final = "notations"
 IGNORED: Final = "ignored"
 #: The names of the columns whose rare categories it leaves out on purpose.
 WITH_RARE: Final = "with_rare"
+#: The key of the column that names the rows' sources, such as their patients.
+SOURCE_COLUMN: Final = "sources"
 
 
 def columns_document(entries: Sequence[Mapping[str, Any]], missing: Sequence[str]) -> dict[str, Any]:
@@ -48,12 +50,14 @@ def has_dates(document: Mapping[str, Any] | None) -> bool:
 def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | None:
     """Return the part of a stored form that says what a model's inputs mean.
 
-    That is all but the notations, `IGNORED` and `WITH_RARE`.
+    That is all but the notations, `IGNORED`, `WITH_RARE` and `SOURCE_COLUMN`.
     Imported data record the checksum of this part, so a change to the rest needs no new import.
     """
     if document is None:
         return None
-    return {name: value for name, value in document.items() if name not in (NOTATIONS, IGNORED, WITH_RARE)}
+    return {
+        name: value for name, value in document.items() if name not in (NOTATIONS, IGNORED, WITH_RARE, SOURCE_COLUMN)
+    }
 
 
 def _is_notation(name: str, value: Any) -> bool:

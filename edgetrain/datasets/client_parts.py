@@ -32,6 +32,7 @@ def make_parts(
     persons: npt.NDArray[np.int64] | None = None,
     files: Array | None = None,
     sources: Sources | None = None,
+    later: npt.NDArray[np.bool_] | None = None,
 ) -> Iterator[ClientPart]:
     """Check a client's examples, and yield its training and its test part, unless the other has all examples.
 
@@ -45,6 +46,7 @@ def make_parts(
         persons: A number for each example that those of one person share, if the owner names the persons.
         files: The path of each example's file.
         sources: Each example's source, whose examples stay on one side. By default these are the persons.
+        later: Which examples are the last stretches of ordered data, if these are to be tested.
 
     Raises:
         DataFileInvalid: the examples do not fit the task.
@@ -56,7 +58,7 @@ def make_parts(
     # these, so that a new column moves no row to the other side.
     original_x = columns.drop_added(x) if columns and columns.added else None
     sources = persons if sources is None else sources
-    tested = sides.choose_rows(hold_out, client, x, y, sources, original_x)
+    tested = sides.choose_rows(hold_out, client, x, y, sources, original_x, later)
     for held_out, rows in ((False, ~tested), (True, tested)):
         if rows.any() or not (held_out or len(rows)):
             yield ClientPart(

@@ -270,9 +270,9 @@ def _add_public_test(task: Task, source: ClientSource, options: OptionFields) ->
             f"--public-test {file} is among the clients' data: expected a file elsewhere, which belongs to no client"
         )
     if isinstance(source, TableSource):
-        return WithTestSet(task, source, source.encode_table(source.read(file)))
+        return source.add_test_table(source.read(file))
     arrays = read_arrays(file, ("x", "y"))
-    return WithTestSet(task, source, (arrays["x"], arrays["y"]))
+    return WithTestSet(task, source, (arrays["x"], arrays["y"]), options.sources)
 
 
 def with_test_clients(source: ClientSource, test_clients: object, seed: int) -> ClientSource:

@@ -295,7 +295,10 @@ class Folder:
         """
         options = self.options
         files = self.frames or self.find_client_files(ENDINGS)
-        return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
+        return Tables(
+            files,
+            replace(options.tables, clients=options.clients, owner=options.owner, sources=options.hold_out.sources),
+        )
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":
         """Return the images with boxes in the format `name`, which is a key of `BOXES`.

@@ -21,7 +21,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.ids import is_id
-from edgetrain.tasks.partition import dirichlet, groups_of, iid
+from edgetrain.tasks.partition import MIN_EXAMPLES, dirichlet, groups_of, iid
 
 #: Fixed, and not the user's seed, so that `spread` always gives the same result.
 SPREAD_SEED: Final = 0
@@ -94,7 +94,11 @@ def spread(images: int, clients: Sequence[str]) -> list[str]:
 
 
 def divide_rows(
-    labels: npt.NDArray[Any], clients: int, alpha: float | None, hold_out: HoldOut
+    labels: npt.NDArray[Any],
+    clients: int,
+    alpha: float | None,
+    hold_out: HoldOut,
+    ids: npt.NDArray[np.int64] | None = None,
 ) -> dict[str, npt.NDArray[np.int64]]:
     """Return the positions of each client's rows, by the client's id.
 
@@ -104,10 +108,20 @@ def divide_rows(
         alpha: The parameter of a Dirichlet split by label, or None for even random parts.
         hold_out: Has the seed. If it tests on the last rows and there is no `alpha`, the rows are a series, and each
             client gets a consecutive stretch of it.
+        ids: Each row's person or other source, whose rows go to one client if there are enough sources.
 
     Raises:
         UsageError: there are too few examples, or alpha is invalid.
     """
+    if ids is not None:
+        _, firsts, places = np.unique(ids, return_index=True, return_inverse=True)
+        if len(firsts) >= MIN_EXAMPLES * clients:
+            owners = np.empty(len(firsts), np.int64)
+            divided = divide_rows(labels[firsts], clients, alpha, hold_out)
+            for number, sources in enumerate(divided.values()):
+                owners[sources] = number
+            ends = np.bincount(owners[places]).cumsum()
+            return dict(zip(divided, np.split(np.argsort(owners[places], kind="stable"), ends[:-1]), strict=True))
     try:
         if alpha is None:
             parts = iid(len(labels), clients, hold_out.seed)

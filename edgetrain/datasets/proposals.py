@@ -168,6 +168,8 @@ def task_source(
     # A task for private runs takes no name from the clients' tables.
     if survey.unused and (survey.is_sample or origin.kind == "clients"):
         lines.append(f"ignored={format_value([*survey.unused])}")
+    if survey.source_column:
+        lines.append(f"sources={quote_text(survey.source_column)}")
     listed = "".join(f"    {line},\n" for line in lines)
     if any(isinstance(one, Date) and TREND in one.parts for one in survey.columns.columns):
         listed = f"    # A date's mean and deviation are in years, counted from {START.year}.\n{listed}"

@@ -23,10 +23,11 @@ from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_copies
-from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files
-from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.arrays.id_arrays import choose_id_array, read_id_array
+from edgetrain.datasets.client_parts import join_parts, repeat_files
+from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources, join_rows
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut as HoldOut
 from edgetrain.datasets.owners import RENAMED, client_ids
@@ -36,6 +37,7 @@ from edgetrain.datasets.splits import TRAINED_ON, are_splits, find_held_out, is_
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.examples import checked_weights
 
 WITHOUT_EXAMPLES: Final = "Skipped, because they have no examples"
@@ -44,6 +46,7 @@ LIKE_A_TEST_SET: Final = (
     "or rename it if its examples may be trained on"
 )
 FOLDERS: Final = "Folders that are clients, with all files below them"
+SKIPPED_ARRAY: Final = "Skipped the array"
 NPZ: Final = ".npz"
 ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT)
 
@@ -188,7 +191,7 @@ class NpzSource(ClientSource):
     """Clients' examples in `.npz` files.
 
     A file has `x` [n, ...], `y` [n], and perhaps `sample_weight` [n]. If it also has `test_x` and `test_y`, these are
-    the client's test part, and nothing else of that client is held out.
+    the client's test part, and nothing else of that client is held out. A further array may have ids.
     """
 
     kind: ClassVar[str] = "npz"
@@ -205,6 +208,7 @@ class NpzSource(ClientSource):
         self._names = self._files.names
         self._hold_out = replace(hold_out, clients=len({*self._folder.clients.values()}))
         self.weighted = any(name.lower() == SAMPLE_WEIGHT for names in self._names.values() for name in names)
+        self._id_array = choose_id_array(self._names, hold_out)
 
     def description(self) -> Mapping[str, Any]:
         """Return the files by hash, and how test examples are chosen."""
@@ -217,49 +221,59 @@ class NpzSource(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client, sorted by name."""
         remarks = self._folder.remarks()
+        sides = Sides(self.earlier_sides)
+        self._counts = counts = SourceCounts()
+        # `_read` fills this with the runs of consecutive rows, each as its top-level file or folder and its length.
+        self.origins = {"train": [], "test": []}
+        have_tests = all("test_x" in map(str.lower, names) for names in self._names.values())
+        sources = RowSources(replace(self._hold_out, share=0) if have_tests else self._hold_out)
+        sources.column = self._id_array or ""
+        tests = dict[str, ClientPart]()
+        for rows in sources.mark(self._read_clients(remarks, counts, tests)):
+            if (test := tests.pop(rows.client, None)) is None:
+                yield from rows.split(self._task, self._hold_out, sides)
+                continue
+            # A share of 0 holds nothing out, because this client's files bring their own test set.
+            yield from replace(rows, later=None).split(self._task, HoldOut(0), sides)
+            if rows.has_keys:
+                keys = find_test_sources(test.x[:], test.y, None)
+                test = replace(test, sources=hash_rows(test.x).view(np.int64) if keys is None else keys)
+            yield test
+        note_other_classes(counts.other, remarks)
+        if sources.has_ids:
+            remarks.drop(f"{SKIPPED_ARRAY} {sources.column}")
+        self.notes = [*remarks.sentences(), *sources.describe(), *sides.describe_copies()]
+
+    def _read_clients(
+        self, remarks: Remarks, counts: SourceCounts, tests: dict[str, ClientPart]
+    ) -> Iterator[ClientRows]:
+        """Yield each client's examples. If its files have a test set, that is added to `tests`."""
         # This notes a file that begins with the same examples as an earlier one, and so may be a copy.
         beginnings = Beginnings()
         paths_by_client = defaultdict[str, list[Path]](list)
         for key, path in self._folder.files.items():
             paths_by_client[self._folder.clients[key]].append(path)
-        # `sides` keeps each example in the training or the test set where an earlier import has put it. `neighbours`
-        # notices examples from a log, whose random test set would resemble the training set.
-        sides = Sides(self.earlier_sides)
-        counts = SourceCounts()
-        self._counts = counts
-        neighbours = Neighbours(self._hold_out)
-        # `_read` fills this with the runs of consecutive rows, each as its top-level file or folder and its length.
-        self.origins = {"train": [], "test": []}
-        # `contents` has ((x, y, weights), test) for each file, where test is (x, y) or None.
         for client, paths in paths_by_client.items():
             contents = {
                 path: content
                 for path in paths
                 if (content := self._read(path, remarks, beginnings, counts)) is not None
             }
-            tests = {path: test for path, (_, test) in contents.items() if test is not None}
+            if own := {path: test for path, (_, test) in contents.items() if test is not None}:
+                x, y, _ = join_parts([(*test, None) for test in own.values()])
+                files = repeat_files([(path, len(test[1])) for path, test in own.items()])
+                tests[client] = ClientPart(client, True, x, y, files=files)
             if contents:
-                examples = join_parts([training for training, _ in contents.values()])
-                # A share of 0 holds nothing out, because this client's files bring their own test set.
-                hold_out = HoldOut(0) if tests else self._hold_out
-                files = repeat_files([(path, len(training[1])) for path, (training, _) in contents.items()])
-                yield from make_parts(self._task, client, str(paths[0]), examples, hold_out, sides, files=files)
-                if not tests:
-                    neighbours.add_examples(*examples[:2])
-            if tests:
-                x, y, _ = join_parts([(*test, None) for test in tests.values()])
-                files = repeat_files([(path, len(test[1])) for path, test in tests.items()])
-                yield ClientPart(client, True, x, y, files=files)
-        note_other_classes(counts.other, remarks)
-        self.notes = [*remarks.sentences(), *sides.describe_copies()]
-        self.caveats = neighbours.list_caveats()
+                yield join_rows([rows for rows, _ in contents.values()], client, str(paths[0]))
 
     def _read(
         self, path: Path, remarks: Remarks, beginnings: Beginnings, counts: SourceCounts
-    ) -> tuple[Examples, tuple[Array, Array] | None] | None:
+    ) -> tuple[ClientRows, tuple[Array, Array] | None] | None:
         """Return a file's examples, and its test set if it has one; None if it is empty."""
         arrays = self._files.read(path)
         task = self._task
+        if self._id_array and (ids := read_id_array(path, self._id_array, arrays["x"], self._hold_out)) is not None:
+            arrays = {**arrays, SOURCES: ids}
         if self._skips_new_classes:
             arrays = _skip_new_classes(arrays, task.labels, counts)
         if arrays["x"].shape[:1] == arrays["y"].shape[:1] == (0,):
@@ -273,18 +287,19 @@ class NpzSource(ClientSource):
             raise DataFileInvalid(f"{path} has no {SAMPLE_WEIGHT}: expected it in all files, or in none")
         for name in self._names[path]:
             if name.lower() not in ARRAYS:
-                remarks.name(f"Skipped the array {name}", path.name)
+                remarks.name(f"{SKIPPED_ARRAY} {name}", path.name)
         x, y = checked_examples(task, str(path), arrays["x"], arrays["y"])
         beginnings.note_repeat(path.name, x, y, remarks)
         weights = checked_weights(task, str(path), arrays[SAMPLE_WEIGHT], len(y)) if self.weighted else None
         self.origins["train"].append((self._folder.origins[path], len(y)))
         counts.add(len(y), {})
+        rows = ClientRows("", "", (x, y, weights), files=repeat_files([(path, len(y))]), sources=arrays.get(SOURCES))
         if "test_x" not in arrays:
-            return (x, y, weights), None
+            return rows, None
         test = checked_examples(task, f"{path}, test set", arrays["test_x"], arrays["test_y"])
         self.origins["test"].append((self._folder.origins[path], len(test[1])))
         counts.add(len(test[1]), {}, is_test=True)
-        return (x, y, weights), test
+        return rows, test
 
 
 def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: SourceCounts) -> dict[str, Array]:
@@ -293,7 +308,7 @@ def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: S
     Invalid arrays stay as they are.
     """
     # `y` is the name of an array of labels, and `others` are the names of the arrays with the same rows.
-    for y, *others in (("y", "x", SAMPLE_WEIGHT), ("test_y", "test_x")):
+    for y, *others in (("y", "x", SAMPLE_WEIGHT, SOURCES), ("test_y", "test_x")):
         names = name_labels(arrays.get(y, np.empty(0)), labels)
         is_new = np.isin(names, Classes(labels).find_new(np.unique(names).tolist()))
         others = [name for name in others if name in arrays]

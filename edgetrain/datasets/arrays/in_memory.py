@@ -5,12 +5,11 @@ that of `--public-test`.
 
 A *source* (`ClientSource`) yields *parts*, each with one client's training or test examples, and an import stores them.
 `HoldOut` has the settings of the test set, such as its `share`. An example's *side* is whether it trains or tests; it
-keeps the side that it had in earlier imports (`earlier_sides`). `notes` report what was skipped or renamed, and
-`caveats` why figures on the test set may not hold for new examples.
+keeps the side that it had in earlier imports (`earlier_sides`). `notes` report what was skipped or renamed.
 """
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from typing import Any, ClassVar
 
@@ -18,14 +17,16 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.datasets.client_parts import make_parts
-from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.client_parts import take_rows
+from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, checked_examples
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.examples import checked_weights
 
 #: The inputs `x`, the labels `y`, and perhaps a third array with the examples' weights.
 Arrays = tuple[npt.NDArray[Any], ...]
@@ -38,8 +39,9 @@ class ArraySource(ClientSource):
     """
 
     kind: ClassVar[str] = "arrays"
-    #: All examples in their original order, if Edgetrain has divided them among made-up clients. The caller sets this.
-    undivided: Arrays | None = None
+    #: If Edgetrain has divided the examples among made-up clients, the original position of each client's. The caller
+    #: sets this.
+    positions: Mapping[str, npt.NDArray[np.int64]] | None = None
 
     def __init__(
         self, task: Task, clients: Mapping[str, Arrays], hold_out: HoldOut, columns: tuple[str, ...] = ()
@@ -72,40 +74,63 @@ class ArraySource(ClientSource):
         return len(self._clients) * (2 if self._hold_out.share else 1)
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield each client's parts, in the order of their ids. The notes and caveats are complete afterwards."""
+        """Yield each client's parts, in the order of their ids. The notes are complete afterwards."""
         client_ids(self._names, remarks := Remarks())  # only for its remarks about renamed clients
         for name in self._empty:
             remarks.name("Skipped, because they have no examples", name)
         sides = Sides(self.earlier_sides)
         # If Edgetrain has made up the clients, an example's set must not depend on that division.
         sides.pooled = None if self.has_owners else sum(len(y) for _, y, *_ in self._clients.values())
-        for client, (x, y, *weights) in self._clients.items():
-            if self.weighted and not weights:
-                raise DataFileInvalid(
-                    f"client {client} has no weights: expected (x, y, sample_weight) for all clients, or for none"
-                )
-            yield from make_parts(
-                self._task, client, f"client {client}", (x, y, weights[0] if weights else None), self._hold_out, sides
+        sources = RowSources(self._hold_out if self.positions is None else replace(self._hold_out, clients=1))
+        clients = [self._list_rows(client) for client in self._clients]
+        for rows in sources.mark(clients) if self.positions is None else _mark_pooled(clients, self.positions, sources):
+            yield from rows.split(self._task, self._hold_out, sides)
+        self.notes = [*remarks.sentences(), *sources.describe(), *sides.describe_copies()]
+
+    def _list_rows(self, client: str) -> ClientRows:
+        x, y, *weights = self._clients[client]
+        if self.weighted and not weights:
+            raise DataFileInvalid(
+                f"client {client} has no weights: expected (x, y, sample_weight) for all clients, or for none"
             )
-        # If consecutive examples resemble each other, as in a log, a random test set flatters the model. That gives a
-        # caveat.
-        neighbours = Neighbours(self._hold_out)
-        # Dividing the examples at random has separated neighbours, so they are compared in their original order.
-        in_original_order = self._clients.values() if self.undivided is None else [self.undivided]
-        for x, y, *_ in in_original_order:
-            neighbours.add_examples(x, y)
-        self.notes = [*remarks.sentences(), *sides.describe_copies()]
-        self.caveats = neighbours.list_caveats(is_divided=not self.has_owners)
+        return ClientRows(client, f"client {client}", (x, y, weights[0] if weights else None))
+
+
+def _mark_pooled(
+    clients: list[ClientRows], positions: Mapping[str, npt.NDArray[np.int64]], sources: RowSources
+) -> Iterator[ClientRows]:
+    """Yield made-up clients with the sources that their examples have in the original order."""
+    order = np.argsort(np.concatenate([positions[rows.client] for rows in clients]))
+    x, y = (np.concatenate([rows.examples[at] for rows in clients])[order] for at in (0, 1))
+    (whole,) = sources.mark([ClientRows(NO_CLIENT, "", (x, y, None))])
+    for rows in clients:
+        own = positions[rows.client]
+        yield replace(
+            rows, sources=take_rows(whole.sources, own), later=take_rows(whole.later, own), has_keys=whole.has_keys
+        )
 
 
 class WithTestSet(ClientSource):
-    """Another source with a common test set, on which each round's model is measured instead of the clients' own."""
+    """Another source with a common test set, on which each round's model is measured instead of the clients' own.
+
+    `sources` is the user's option of that name. `read_ids` returns the test set's ids, once the clients were read.
+    """
 
     has_common_test: ClassVar[bool] = True
 
-    def __init__(self, task: Task, source: ClientSource, test: Arrays) -> None:
+    def __init__(
+        self,
+        task: Task,
+        source: ClientSource,
+        test: Arrays,
+        sources: str | None = None,
+        read_ids: Callable[[], Sources | None] = lambda: None,
+    ) -> None:
         self._source = source
-        self._test = checked_examples(task, "the test set", *test)
+        self._test = checked_examples(task, "the test set", *test[:2])
+        self._weights = [checked_weights(task, "the test set", one, len(test[1])) for one in test[2:]]
+        self._sources = sources
+        self._read_ids = read_ids
         self.kind = source.kind  # type: ignore[misc]
         self.weighted = source.weighted
 
@@ -113,7 +138,7 @@ class WithTestSet(ClientSource):
         """Return the other source's description, with the hash of the test set."""
         # Callers set what is known of earlier imports on this wrapper, so it is passed on, here and in `__iter__`.
         self._source.earlier_columns = self.earlier_columns
-        return {**self._source.description(), "test_sha256": hash_arrays(self._test)}
+        return {**self._source.description(), "test_sha256": hash_arrays((*self._test, *self._weights))}
 
     def __len__(self) -> int:
         """Return the number of the other source's parts, and one for the test set."""
@@ -125,7 +150,9 @@ class WithTestSet(ClientSource):
         yield from self._source
         self.notes = self._source.notes
         self.columns = self._source.columns
-        yield ClientPart(NO_CLIENT, True, *self._test)
+        ids = self._read_ids()
+        sources = find_test_sources(*self._test, self._sources) if ids is None else ids
+        yield ClientPart(NO_CLIENT, True, *self._test, sample_weight=next(iter(self._weights), None), sources=sources)
 
 
 def hash_arrays(arrays: Arrays) -> str:

@@ -1,28 +1,25 @@
 """Notice that consecutive examples resemble each other, as they do in a sensor's log (ADR 61).
 
-A random test set then flatters a model, because every test row has a near twin among the training rows. An import
-passes each client's examples to `Neighbours`, and shows its caveat. There are two signs: rows that are closer to their
-neighbours than to distant rows (`is_log`), and windows that overlap.
-
-The readers in `datasets/arrays/` and `datasets/tables/` use `Neighbours`, and the survey of a new task's tables calls
-`is_log` directly. A *row* is one example, flattened. A *window* is an example that was cut from a longer recording. A
-*caveat* is a sentence that is shown with a model's results. Nothing here changes the test set.
+A random test set would then flatter a model, because every test row has a near twin among the training rows. There are
+two signs: rows that are closer to their neighbours than to distant rows (`is_log`), and windows that overlap. A *row*
+is one example, flattened. A *window* is an example that was cut from a longer recording.
 """
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.option_words import option
-from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.common.equal_rows import has_few_combinations
 
-#: To bound the time, at most this many clients are checked, each on a sample of its pairs of rows and of its columns.
-#: With fewer than `MIN_PAIRS` pairs, `is_log` never takes rows for a log.
-MAX_CLIENTS: Final = 100
+#: To bound the time, a sample of the pairs of rows and of the columns is checked, and of a long table some `CHUNKS`
+#: with `MAX_ROWS` together. With fewer than `MIN_PAIRS` pairs, `is_log` never takes rows for a log.
 MAX_PAIRS: Final = 500
 MAX_COLUMNS: Final = 1024
+MAX_ROWS: Final = 100_000
+CHUNKS: Final = 20
 MIN_PAIRS: Final = 40
 #: The longest distance to a distant row is this share of its class's rows, but at least `MIN_DISTANCE` rows. It is kept
 #: short, so that in a table which is merely sorted, a distant row is nearly as similar as a neighbour.
@@ -38,66 +35,80 @@ BOTH_WAYS: Final = 0.25
 #: Columns that differ in fewer than this share of the distant pairs count as one together. They are mostly one-hot
 #: inputs, each of which changes too seldom to show anything, and which would outvote all others.
 RARE: Final = 0.1
-#: A client's rows are a log if neighbours are alike in this share of the unsorted columns. The caveat is shown if more
-#: than this share of all examples belong to logs.
+#: A client's rows are a log if neighbours are alike in this share of the unsorted columns.
 ENOUGH: Final = 0.25
 #: This share of the votes is also enough. All rare columns together have one vote, so with many of them the votes could
 #: never reach `ENOUGH` of the columns.
 ALWAYS_ENOUGH: Final = 0.5
-#: How many pairs of consecutive examples are checked for an overlap.
-WINDOWS: Final = 8
+#: How many pairs of consecutive examples are checked for an overlap, and how many hops for each.
+WINDOWS: Final = 32
+MAX_HOPS: Final = 64
 #: The fewest different numbers in an overlap. With fewer, it may be chance, such as a run of zeros.
 SHARED: Final = 4
+#: Clients are sources if there are this many, and this many for each class.
+MIN_CLIENTS: Final = 5
+MIN_CLIENTS_OF_A_CLASS: Final = 3
+#: A label hardly changes within a client if it differs there by this fraction of what it does between clients.
+CONSTANT: Final = 0.3
+#: The examples of each client that are compared with those of others.
+ROWS_OF_A_CLIENT: Final = 20
 
 
-@dataclass
-class Neighbours:
-    """Looks at clients' examples in their original order, if `hold_out` draws the test set at random.
+def are_ordered(x: Array, y: Array, order: Array | None = None) -> bool:
+    """Return whether examples resemble their neighbours, in their own order or in this one."""
+    rows = np.arange(len(x)) if order is None else order
+    if len(rows) > MAX_ROWS:
+        length = MAX_ROWS // CHUNKS
+        rows = rows[(spread_evenly(len(rows) - length, CHUNKS)[:, None] + np.arange(length)).ravel()]
+    if order is not None or len(rows) < len(x):
+        x, y = x[rows], y[rows]
+    flat = x.reshape(len(x), -1)
+    # A list of all combinations changes one column at a time, too, but a model can recognise nothing in it.
+    is_logged = is_log(flat, y.reshape(len(y), -1)) and not has_few_combinations(flat, len(flat))
+    return is_logged or find_overlap(x) is not None
 
-    `hold_out` has the settings of the test set: its `share`, and whether it takes each client's `last` examples.
+
+def are_clients_sources(clients: Sequence[tuple[Array, Array]]) -> bool:
+    """Return whether a model could get the labels by recognising the client. `clients` has each one's `x` and `y`."""
+    if len(clients) < MIN_CLIENTS:
+        return False
+    rng = np.random.default_rng(0)
+    drawn = [rng.choice(len(y), ROWS_OF_A_CLIENT, len(y) < ROWS_OF_A_CLIENT) for _, y in clients]
+    # These are [clients, rows].
+    labels = np.stack([y.reshape(len(y), -1)[rows, 0] for (_, y), rows in zip(clients, drawn, strict=True)])
+    are_classes = labels.dtype.kind != "f" or np.isin(labels, (0, 1)).all()
+    ranks = np.unique(labels, return_inverse=True)[1].reshape(labels.shape)
+    within, between = (
+        np.mean(ranks != other if are_classes else np.abs(ranks - other))
+        for other in (np.roll(ranks, 1, 1), rng.permutation(ranks.ravel()).reshape(ranks.shape))
+    )
+    if within >= CONSTANT * between:
+        return False
+    groups = np.median(ranks, 1).astype(np.int64) if are_classes else np.zeros(len(clients), np.int64)
+    if len(clients) < MIN_CLIENTS_OF_A_CLASS * len(np.unique(groups)):
+        return False
+    # Clients that were made by dealing out each class differ only in that. So each is compared with one of its class.
+    order = np.lexsort((np.median(ranks, 1), groups))
+    pairs = [(one, other) for one, other in pairwise(order) if groups[one] == groups[other]]
+    columns = spread_evenly(clients[0][0][0].size, MAX_COLUMNS)
+    x = [
+        x[rows].reshape(len(rows), -1)[:, columns].astype(np.float64)
+        for (x, _), rows in zip(clients, drawn, strict=True)
+    ]
+    near = np.concatenate([np.abs(x[one] - np.roll(x[one], 1, 0)) for one, _ in pairs])
+    apart = np.concatenate([np.abs(x[one] - x[other]) for one, other in pairs])
+    # A row may have been drawn twice.
+    differ = near.any(1)
+    return bool(not differ.any() or _compare_distances(near[differ], apart[differ]).any())
+
+
+def read_labels(labels: Array) -> tuple[Array, bool]:
+    """Return each label's rank among the different ones, and whether they are classes.
+
+    Floats with fewer than about `MIN_PAIRS` rows for each value are numbers.
     """
-
-    hold_out: HoldOut
-    _clients: int = 0
-    _examples: int = 0
-    #: The number of examples that belong to logs.
-    _logged: int = 0
-
-    def add_examples(self, x: Array, y: Array) -> None:
-        """Add the examples of one client, or of a table that is yet to be divided.
-
-        `x` is [examples, ...], and so is `y`. Invalid arrays are ignored here, because their reader reports them.
-        """
-        is_valid = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1] and min(x.size, y.size) > 1
-        # Only a random test set is misleading: there is nothing to check without a test set, or with the last rows.
-        if is_valid and len(x) > 1 and self.hold_out.share and not self.hold_out.last and self._clients < MAX_CLIENTS:
-            rows = x.reshape(len(x), -1)
-            labels = y.reshape(len(y), -1)
-            self._clients = self._clients + 1
-            self._examples = self._examples + len(x)
-            # All of a client's examples count, or none.
-            self._logged += len(x) * (_are_windows(rows) or is_log(rows, labels))
-
-    def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
-        """Return the caveat, if enough of the examples are those of logs.
-
-        Args:
-            is_divided: Edgetrain has made up the clients, so holding out whole clients would not help.
-            is_one_owner: a site or a device reads its own data, so there is no other client to hold out.
-        """
-        on_clients = ""
-        if self._clients > 1 and not (is_divided or is_one_owner):
-            on_clients = f"on whole clients ({option('test_clients', '0.2')}), or "
-        column_advice = ""
-        if is_divided:
-            column_advice = " If a column names people or machines, use --client-column and --test-clients."
-        if self._logged > ENOUGH * self._examples:
-            return [
-                "Neighbouring examples resemble each other, "
-                "as in a log or a time series, so the random test set makes the model look better than it is: "
-                f"test {on_clients}on the last examples ({option('test_last')}).{column_advice}"
-            ]
-        return []
+    ranks = np.unique(labels, return_inverse=True)[1]
+    return ranks, bool(labels.dtype.kind != "f" or ranks.max() * MIN_PAIRS <= len(labels))
 
 
 def is_log(rows: Array, labels: Array) -> bool:
@@ -116,10 +127,9 @@ def is_log(rows: Array, labels: Array) -> bool:
     # First the labels: `changes` measures how much they change from row to row, and `by_chance` is the yardstick for
     # shuffled rows. For classes, that is the probability that two random rows differ. `classes` has each row's rank
     # among the different labels.
-    classes = np.unique(labels[:, 0], return_inverse=True)[1]
-    if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):
-        # Floats with fewer than about `MIN_PAIRS` rows for each value are numbers, and not classes. Their ranks are
-        # compared, and all rows count as one class.
+    classes, are_classes = read_labels(labels[:, 0])
+    if not are_classes:
+        # The ranks of numbers are compared, and all rows count as one class.
         changes = np.abs(np.diff(classes)).mean()
         by_chance = np.abs(classes - classes.mean()).mean()
         classes = np.zeros_like(classes)
@@ -140,7 +150,7 @@ def is_log(rows: Array, labels: Array) -> bool:
     if len(firsts) < MIN_PAIRS:
         return False
     firsts = rng.choice(firsts, min(len(firsts), MAX_PAIRS), replace=False)
-    columns = _spread(rows.shape[1], MAX_COLUMNS)
+    columns = spread_evenly(rows.shape[1], MAX_COLUMNS)
     # Each is [pairs, columns].
     here, following, far = (
         rows[np.ix_(order[places], columns)].astype(np.float64) for places in (firsts, firsts + 1, distant[firsts])
@@ -171,25 +181,27 @@ def _compare_distances(near: Array, apart: Array) -> Array:
     return np.asarray((near.mean(0) < ALIKE * apart.mean(0)) & is_clear)
 
 
-def _are_windows(rows: Array) -> bool:
-    """Return whether most examples end as the next one begins, as overlapping windows of one recording do."""
-    firsts = _spread(len(rows) - 1, WINDOWS)
-    # A quick filter: the first number of the next row has to occur later in this one.
-    candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)]
-    return 2 * sum(_continues(rows[row], rows[row + 1]) for row in candidates) > len(firsts)
+def find_overlap(x: Array) -> tuple[Array, int] | None:
+    """Return the examples as rows and their hop, if most end as the next one begins, as windows of one recording do."""
+    # Windows may also have their channels first, and the first channel then shows the overlap.
+    for rows in (x.reshape(len(x), -1), *([x[:, 0]] if x.ndim == 3 else [])):
+        firsts = spread_evenly(len(rows) - 1, WINDOWS)
+        hops = [hop for row in firsts if (hop := _find_hop(rows[row], rows[row + 1]))]
+        if 2 * len(hops) > len(firsts):
+            return rows, max(hops, key=hops.count)
+    return None
 
 
-def _continues(earlier: Array, later: Array) -> bool:
-    """Return whether `later` begins with an end of `earlier` that has at least `SHARED` different numbers."""
+def _find_hop(earlier: Array, later: Array) -> int | None:
+    """Return the place in `earlier` from which on it is the beginning of `later`, with `SHARED` different numbers."""
     # Each place of the later row's first number is a possible hop. Only the first few are tried, which bounds the time
     # for rows with many equal numbers.
-    shifts = np.flatnonzero(earlier[1:] == later[0])[: WINDOWS**2] + 1
-    return any(
-        np.array_equal(earlier[shift:], later[:-shift]) and len(np.unique(earlier[shift:])) >= SHARED
-        for shift in shifts
-    )
+    for hop in (np.flatnonzero(earlier[1:] == later[0])[:MAX_HOPS] + 1).tolist():
+        if np.array_equal(earlier[hop:], later[:-hop]) and len(np.unique(earlier[hop:])) >= SHARED:
+            return int(hop)
+    return None
 
 
-def _spread(count: int, most: int) -> Array:
+def spread_evenly(count: int, most: int) -> Array:
     """Return at most this many evenly spaced numbers below `count`."""
     return np.linspace(0, count - 1, min(count, most)).astype(np.int64)

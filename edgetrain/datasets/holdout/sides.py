@@ -65,6 +65,7 @@ class Sides:
         y: Array,
         sources: Sources | None = None,
         first_x: Array | None = None,
+        later: Mask | None = None,
     ) -> Mask:
         """Return which of a client's examples are test examples.
 
@@ -76,8 +77,13 @@ class Sides:
             sources: each row's source, if the rows have any. All rows of a source get the same side.
             first_x: if the task has grown, the inputs as its first version encoded them. They decide the draws, so that
                 a new column moves no row.
+            later: the rows of the last sources of ordered data, which are tested unless they have trained.
         """
+        if later is not None and hold_out.last and not later.any():
+            later = None
         if not isinstance(hold_out, ImportHoldOut):
+            if later is not None:
+                return later
             return hold_out.mark_tests(client, x if first_x is None else first_x, sources)
         # New identifiers forget the other clients' rows, which must not influence this one's.
         if hold_out.is_apart:
@@ -104,6 +110,12 @@ class Sides:
             earlier[missed] = self.known.find(inputs, owner=owner)["side"]
         if first_x is not None:
             earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
+        if sources is not None and later is not None:
+            # A log that grows trains on its earlier test rows. Equal inputs may be new readings, and so prove nothing.
+            _, places, counts = np.unique(rows.inputs, return_inverse=True, return_counts=True)
+            is_new = later & ~np.isin(sources, sources[(earlier < TEST) & (counts[places] == 1)])
+            if is_new.any() or not later.any():
+                return np.asarray(is_new)
         if sources is not None:
             return self.choose_sources(hold_out, client, sources, earlier, y)
         if first_x is None:

@@ -57,6 +57,8 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
                 f"task {task.name} uses the column {name}: remove it from the task's file, "
                 f"or name another column{advice}"
             )
+    if plain(options.source_column or "") in map(plain, form.learned):
+        raise UsageError(f"{option('sources')} names the label {options.source_column}: expected a column of ids")
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
             raise _refuse_new_column(

@@ -60,6 +60,7 @@ class EncodedTable:
         examples: the inputs, the labels, and the sample weights or None. It is None itself if no row is left.
         client_place: the position of the column that names each row's client, if there is one.
         persons: a number for each row, which the rows of one person share; None unless a column names people.
+        unused: the names of the columns that are neither inputs nor labels, and name no client.
     """
 
     table: Table
@@ -67,6 +68,7 @@ class EncodedTable:
     examples: Examples | None = None
     client_place: int | None = None
     persons: Persons | None = None
+    unused: tuple[str, ...] = ()
 
 
 class TableEncoder:
@@ -164,12 +166,13 @@ class TableEncoder:
             persons = person_keys(table, person_column)
             used.append(table.find(person_column))
         note_unused(table, used)
-        return EncodedTable(table, skipped, (x, y, weights), client_place, persons)
+        unused = tuple(table.names[place] for place in sorted({*range(len(table.names))} - {*used}))
+        return EncodedTable(table, skipped, (x, y, weights), client_place, persons, tuple(filter(None, unused)))
 
-    def encode_further(self, table: Table, inputs: InputColumns) -> tuple[Array, Array]:
-        """Return the examples and labels of a table that belongs to no client, such as a test set."""
-        table, y, *_ = self.form.extract_labels(self._adapt(table, Counter()))
-        return inputs.columns.encode(table), y
+    def encode_further(self, table: Table, inputs: InputColumns) -> EncodedTable:
+        """Return the examples of a table that belongs to no client, such as a test set."""
+        table, y, weights, _ = self.form.extract_labels(self._adapt(table, Counter()))
+        return EncodedTable(table, Counter(), (inputs.columns.encode(table), y, weights))
 
     def _adapt(self, table: Table, skipped: Counter[str]) -> Table:
         """Return a table that fits the task, although it may be older or newer than the task.

@@ -19,6 +19,7 @@ import numpy as np
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.client_files import WITHOUT_EXAMPLES, ClientFolder
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.tables.frames import apply_header_option, convert_to_table
 from edgetrain.inputs.tables.cells import is_number
@@ -45,6 +46,7 @@ class TableOptions:
         owner: the name of a site or a device that reads its own data. All tables below the folder belong to it.
         person_column: the column of an owner's tables that says whose each row is.
         texts: the columns of free text.
+        sources: the column of the rows' sources, or `NO_SOURCES`. By default it is searched.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -57,6 +59,12 @@ class TableOptions:
     owner: str | None = None
     person_column: str | None = None
     texts: tuple[str, ...] = ()
+    sources: str | None = None
+
+    @property
+    def source_column(self) -> str | None:
+        """The column of the rows' sources, if the user or the owner has named one."""
+        return self.person_column or (None if self.sources == NO_SOURCES else self.sources)
 
 
 class Tables:
@@ -106,7 +114,7 @@ class Tables:
             DataFileInvalid: a file cannot be read.
         """
         options = self.options
-        roles = options.label_column, options.client_column, options.person_column
+        roles = options.label_column, options.client_column, options.source_column
         named = [name for name in (*roles, *options.ignored, *options.kept, *options.texts) if name]
         # A file's header is found by the names that it is expected to have, so those of the options are added.
         reading = replace(reading, names=(*reading.names, *named))
@@ -171,7 +179,7 @@ class Tables:
         """Return the positions of the columns that the options name.
 
         Returns:
-            The column of clients or None, the ignored columns including that of persons, and the kept columns.
+            The column of clients or None, the ignored columns including that of the sources, and the kept columns.
 
         Raises:
             DataFileInvalid: one is missing.
@@ -183,7 +191,11 @@ class Tables:
         ignored = [table.place(name, f"one for {option('ignore_column')}") for name in options.ignored]
         if options.person_column is not None:
             ignored.append(table.place(options.person_column, f"one for {option('person_column')}"))
-        return client, ignored, [table.place(name, "one for --keep-column") for name in options.kept]
+        kept = [table.place(name, "one for --keep-column") for name in options.kept]
+        if options.person_column is None and options.source_column is not None:
+            place = table.place(options.source_column, f"one for {option('sources')}, or {NO_SOURCES}")
+            ignored += [] if place in kept else [place]
+        return client, ignored, kept
 
 
 def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:

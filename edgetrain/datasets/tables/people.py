@@ -9,7 +9,6 @@ value. Its `protect` then corrects the encoding that the column's `ColumnSurvey`
 A *rare* category is one of too few people. The task leaves it out, so it sets none of the column's inputs.
 """
 
-import re
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
@@ -21,6 +20,8 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
+from edgetrain.datasets.holdout.id_names import Naming, judge_name
+from edgetrain.datasets.holdout.ids import find_person_column
 from edgetrain.datasets.tables.scales import GroupSpread
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Number, Text, without_unit
@@ -32,13 +33,6 @@ from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import DateRule, read_seconds
 from edgetrain.notes import Note
 
-PERSON: Final = "pat|patient|person|participant|respondent|volunteer|subject|user|customer|member|employee|student"
-#: The plain names of columns that say whose each row is. Other ids, such as `store_id`, are not those of people.
-NAMES_PEOPLE: Final = re.compile(
-    rf"(.*[ ._-])?({PERSON})[ ._-]?(u?id|no\.?|nr|number|name|#)|patient|participant|respondent|mrn|e-?mail( address)?"
-)
-#: These count only with numbers that repeat, because `subject` may be a topic, `student` a flag, and `id` a row's.
-MAY_NAME_PEOPLE: Final = re.compile(rf"{PERSON}|id")
 #: The rows that are counted at once. Later ones are skipped if there are enough people by then.
 BLOCK_ROWS: Final = 4096
 
@@ -48,6 +42,7 @@ class People:
     """Gives each row of some tables the number of its person.
 
     Without a `column` of people, each example counts as one. It has `example_rows`, which are several in a log.
+    The caller may set `column` to that of the sources, which counts unless it is named like a thing's id.
     `min_group` is the fewest people whose value a task may have. It is 1 for data that are public.
     """
 
@@ -63,14 +58,20 @@ class People:
         return len(self._first) < self.min_group
 
     @property
+    def has_begun(self) -> bool:
+        """Whether the first table was seen."""
+        return self._rows > 0
+
+    @property
     def too_few(self) -> str:
         """The words for too few people, with the column by which they are counted."""
         return f"fewer than {self.min_group} people" + (f" (by {self.column})" if self.column else "")
 
     def identify(self, table: Table) -> Persons:
         """Return the person of each row of a further table. The first table decides which column names them."""
-        if not self._rows and self.min_group > 1:
-            self.column = _find_person_column(table)
+        if not self.has_begun:
+            sources = None if self.column is None or judge_name(self.column) == Naming.THING else self.column
+            self.column = (find_person_column(table) or sources) if self.min_group > 1 else None
         persons = self._rows + np.arange(len(table)) // self.example_rows
         self._rows += len(table)
         if self.column is not None and (place := table.find(self.column)) is not None:
@@ -81,21 +82,6 @@ class People:
             if self.are_few:
                 self._first.update(np.unique(part)[: self.min_group].tolist())
         return persons
-
-
-def _find_person_column(table: Table) -> str | None:
-    """Return the name of the first column that says whose each row is, if there is one."""
-    for place, name in enumerate(table.names):
-        if not (NAMES_PEOPLE.fullmatch(plain(name)) or MAY_NAME_PEOPLE.fullmatch(plain(name))):
-            continue
-        numbers = table.numbers(place)
-        if numbers.gaps.mean() > 1 / 2:
-            continue
-        if NAMES_PEOPLE.fullmatch(plain(name)):
-            return name
-        if not numbers.words.any() and limits.MIN_GROUP <= len(np.unique(numbers.values)) < len(table):
-            return name
-    return None
 
 
 class WordPeople:

@@ -1,7 +1,7 @@
 """Import tables, in which each row is an example.
 
 An import encodes the tables one by one, joins the rows of each client,
-and splits these into a training and a test part. The options say who the clients are:
+finds their sources, and splits them into a training and a test part. The options say who the clients are:
 
 - by default, each file or folder is one;
 - `client_column` names each row's client;
@@ -15,56 +15,43 @@ attributes `earlier_columns` and `earlier_sides` come from `ClientSource`, and d
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from itertools import groupby, islice
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, cast
 
 import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.spool import Spool, SpooledArray
+from edgetrain.common.spool import Spool
 from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.copies import Beginnings
-from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files, take_rows
-from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.arrays.in_memory import WithTestSet
+from edgetrain.datasets.client_parts import Examples, repeat_files
 from edgetrain.datasets.holdout.recurrences import Recurrences
+from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, join_rows
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids, divide_rows
 from edgetrain.datasets.source_counts import SourceCounts
-from edgetrain.datasets.sources import ClientPart, ClientSource
+from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.datasets.tables.contradictions import check_columns, check_label_column
 from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
 from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.row_ids import TableIds
 from edgetrain.datasets.tables.row_times import RowClocks, order_by_time
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
-from edgetrain.inputs.tables.persons import Persons
+from edgetrain.inputs.tables.examples import describe_skipped
 from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import describe_unknown_categories
 from edgetrain.tasks.base import Task
-
-#: Examples that wait for their client's turn: their inputs, labels, weights and times.
-_Waiting = tuple[Array | SpooledArray, Array, Array | None, Array | None]
-
-
-@dataclass(frozen=True)
-class _ClientRows:
-    """Some or all of a client's examples. `where` names their place in messages.
-    They have `times` only if the latest are tested.
-    """
-
-    client: str
-    where: str
-    examples: Examples
-    times: Array | None = None
 
 
 @dataclass
@@ -74,22 +61,20 @@ class _Findings:
     Attributes:
         remarks: what was skipped or changed, for the user.
         sides: which examples are for training and which for testing, also in earlier imports.
-        neighbours: whether consecutive rows resemble each other, as in a log.
+        sources: which rows belong together.
         clocks: the columns that have each client's times.
         recurrences: the inputs that readings at different times share.
         beginnings: the first rows of each table, by which a copy of a file is noticed.
-        persons: each table's persons. Only a site or a device, which is a single client, has this and the next two.
-        files: each table's file, with its number of examples.
+        files: each table's file, with its number of examples. Only a site or a device has this and the next.
         origins: the same, with the file or folder at the top to which each table belongs.
     """
 
     remarks: Remarks
     sides: Sides
-    neighbours: Neighbours
+    sources: RowSources
     clocks: RowClocks
     recurrences: Recurrences = field(default_factory=Recurrences)
     beginnings: Beginnings = field(default_factory=Beginnings)
-    persons: list[Persons] = field(default_factory=list)
     files: list[tuple[Path | None, int]] = field(default_factory=list)
     origins: list[tuple[str, int]] = field(default_factory=list)
 
@@ -98,8 +83,6 @@ class _Findings:
         x, y, _ = examples
         self._recognise_rows(encoded.table, x, columns)
         self.beginnings.note_repeat(encoded.table.name, x, y, self.remarks)
-        if encoded.persons is not None:
-            self.persons.append(encoded.persons)
         if encoded.client_place is None and tables.options.owner:
             self.files.append((tables.last_file, len(y)))
             self.origins.append((tables.find_origin(encoded.table), len(y)))
@@ -135,6 +118,7 @@ class TableSource(ClientSource):
         self._clients = options.clients or len(tables)
         self.reading = self._encoder.reading
         self.has_owners = options.clients is None  # the clients are real, and not made up
+        self._ids = TableIds(options, self._form, hold_out)
         check_columns(task, self._form, options)
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
@@ -152,6 +136,7 @@ class TableSource(ClientSource):
         options = options.pop("reading") | options
         declared = self._form.columns.columns if self._form.columns else ()
         dates = [column for column in declared if isinstance(column, Date)]
+        del options["sources"]  # the hold-out has it
         if all(date.day_first == options["day_first"] for date in dates):
             del options["day_first"]  # it changes nothing, so it must not change the data set's id
         description: dict[str, Any] = {
@@ -160,6 +145,8 @@ class TableSource(ClientSource):
             "hold_out": asdict(self._hold_out),
         }
         description |= {name: value for name, value in options.items() if value not in (None, (), {})}
+        if self._form.columns and self._form.columns.sources:
+            description["sources"] = self._form.columns.sources
         if self._hold_out.last:
             description["order"] = "time"  # imports in the order of the files have another id
         if len(self._form.learned) == 1:
@@ -173,32 +160,39 @@ class TableSource(ClientSource):
         return 2 * self._clients
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts, client by client. The notes and caveats are complete after the last one."""
+        """Yield the parts, client by client. The notes are complete after the last one."""
         options = self._tables.options
         inputs = self.inputs if self._encoder.has_examples else None
         columns = None if inputs is None else inputs.columns
         if columns is not None and not self._form.columns:
             self.columns = columns.names  # the data set remembers the order that the first table has decided
         clocks = RowClocks(columns, self._form.learned)
-        findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), Neighbours(self._hold_out), clocks)
+        are_files = options.client_column is None and options.clients is None
+        sources = RowSources(
+            replace(self._hold_out, clients=len(self._tables) if are_files else 1), is_owner=bool(options.owner)
+        )
+        findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), sources, clocks)
         self.origins = {"train": findings.origins}
         differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)
 
         # These are chained generators: tables become pieces, pieces whole clients, and clients parts.
         pieces = self._read_pieces(inputs, findings)
-        clients = self._join_clients(pieces, findings)
-        parts = (part for rows in clients for part in self._split_client(rows, findings))
+        if options.clients is None:
+            clients = sources.mark(self._order(rows, findings) for rows in self._join_clients(pieces, findings))
+        else:
+            clients = self._pool_and_divide(pieces, options.clients, findings)
+        parts = (
+            part
+            for rows in clients
+            for part in rows.split(self._task, replace(self._hold_out, clients=self._clients), findings.sides)
+        )
         yield from parts if options.owner else differences.watch(parts)
 
         self.recurring_inputs = findings.recurrences.list_inputs()
         copies = findings.sides.describe_copies(self.recurring_inputs)
-        self.notes = [*findings.remarks.sentences(), *differences.sentences(), *copies]
-        self.caveats = []
-        # All rows of a person are on one side, so similar neighbours then do no harm.
-        if not findings.persons:
-            self.caveats = findings.neighbours.list_caveats(
-                is_divided=not self.has_owners, is_one_owner=bool(options.owner)
-            )
+        if sources.has_ids:
+            findings.remarks.drop(describe_skipped(sources.column))
+        self.notes = [*findings.remarks.sentences(), *sources.describe(), *differences.sentences(), *copies]
 
     def read(self, file: Path) -> Table:
         """Read a further table as the clients' tables are read."""
@@ -208,12 +202,26 @@ class TableSource(ClientSource):
         """Read a further DataFrame, or a dict of columns, as the clients' tables are read."""
         return self._tables.read_frame(name, frame, self.reading)
 
-    def encode_table(self, table: Table) -> tuple[Array, Array]:
-        """Return the examples and labels of a further table, such as a test set."""
-        return self._encoder.encode_further(table, self.inputs)
+    def add_test_table(self, table: Table) -> WithTestSet:
+        """Return these data with a further table as their test set."""
+        encoded = self._encoder.encode_further(table, self.inputs)
+        x, y, weights = cast("Examples", encoded.examples)
+        test = (x, y) if weights is None else (x, y, weights)
+        return WithTestSet(self._task, self, test, self._hold_out.sources, lambda: self._ids.read(encoded))
 
-    def _read_pieces(self, inputs: InputColumns | None, findings: _Findings) -> Iterator[_ClientRows]:
+    def _read_pieces(self, inputs: InputColumns | None, findings: _Findings) -> Iterator[ClientRows]:
         """Yield the examples of each table, or with a column of clients those of each client in it."""
+        for encoded, rows in self._ids.mark(self._encode_tables(inputs, findings), findings.sources):
+            if encoded.client_place is None:
+                yield rows
+            else:
+                for name, places in group_rows(encoded.table, encoded.client_place):
+                    yield replace(rows.select(places), client=name)
+
+    def _encode_tables(
+        self, inputs: InputColumns | None, findings: _Findings
+    ) -> Iterator[tuple[EncodedTable, ClientRows]]:
+        """Yield each table that has examples, with these."""
         self._counts = counts = SourceCounts()
         rare_words = defaultdict[str, Counter[str]](Counter)
         for client, table in self._tables.read(self.reading, findings.remarks):
@@ -226,9 +234,9 @@ class TableSource(ClientSource):
             if inputs is not None and encoded.examples is not None:
                 findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
                 times = self._read_times(encoded, encoded.examples, client, findings)
-                for piece in _divide_table(encoded, encoded.examples, client, times):
-                    findings.neighbours.add_examples(*piece.examples[:2])
-                    yield piece
+                files = repeat_files(findings.files[-1:]) if findings.files else None
+                where = encoded.table.where
+                yield encoded, ClientRows(client, where, encoded.examples, times, persons=encoded.persons, files=files)
             for remark, place in encoded.table.notes:
                 findings.remarks.name(remark, place)
         # Only all tables together show whether a category is rare, or is one that the task should get.
@@ -241,71 +249,74 @@ class TableSource(ClientSource):
             findings.remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
 
     def _read_times(self, encoded: EncodedTable, examples: Examples, client: str, findings: _Findings) -> Array | None:
-        """Add a table's readings to the findings. Return their times, if the latest rows are tested."""
+        """Add a table's readings to the findings, and return their times."""
         table = encoded.table
-        # A site or a device needs the times only to test its latest rows. An import also uses them to tell copies from
-        # new readings.
-        is_import = self._tables.options.owner is None
-        if not (is_import or self._hold_out.last):
-            return None
         places = findings.clocks.find_places(client, table, encoded.client_place)
-        if places and is_import:
+        # An import also uses the times to tell copies from new readings.
+        if places and self._tables.options.owner is None:
             findings.recurrences.add_rows(*examples[:2], [table.columns[place] for place in places])
             if self._task.kind == "regression":
                 findings.clocks.suggest_forecast(examples[1], findings.remarks)
-        return findings.clocks.read_times(table, places, findings.remarks) if self._hold_out.last else None
+        if self._hold_out.last:
+            return findings.clocks.read_times(table, places, findings.remarks)
+        if self._hold_out.sources is not None or self._ids.is_named:
+            return None
+        return findings.clocks.read_times(table, places, Remarks())
 
-    def _join_clients(self, pieces: Iterator[_ClientRows], findings: _Findings) -> Iterator[_ClientRows]:
+    def _join_clients(self, pieces: Iterator[ClientRows], findings: _Findings) -> Iterator[ClientRows]:
         """Yield all examples of each client. Unless each has its own file or folder, this first reads all tables."""
         options = self._tables.options
-        if options.client_column is None and options.clients is None and options.owner is None:
-            yield from _join_consecutive(pieces)
+        if options.client_column is None and options.owner is None:
+            for client, group in groupby(pieces, key=lambda piece: piece.client):
+                own = [*group]
+                yield join_rows(own, client, own[0].where if len(own) == 1 else f"client {client}")
             return
-        if options.clients is None:
-            by_name = _collect_by_name(pieces)
-        else:
-            by_name = self._pool_and_divide(pieces, options.clients, findings)
+        # Any table may add to any client, so all pieces wait until the last is read.
+        by_name = defaultdict[str, list[ClientRows]](list)
+        spool = Spool()
+        for piece in pieces:
+            by_name[piece.client].append(_put_aside(piece, spool))
         self._clients = len(by_name)
         ids = client_ids(by_name, findings.remarks)
         for name in sorted(by_name, key=ids.__getitem__):
-            times = _join_times([times for *_, times in by_name[name]])
-            # `x[:]` reads the inputs back from the spool, and `pop` frees the client's pieces.
-            examples = join_parts([(x[:], y, weights) for x, y, weights, _ in by_name.pop(name)])
-            yield _ClientRows(ids[name], f"client {name}", examples, times)
+            yield join_rows(by_name.pop(name), ids[name], f"client {name}")
 
-    def _pool_and_divide(
-        self, pieces: Iterator[_ClientRows], clients: int, findings: _Findings
-    ) -> dict[str, list[_Waiting]]:
-        """Return the examples of all tables, divided among this number of made-up clients."""
+    def _pool_and_divide(self, pieces: Iterator[ClientRows], clients: int, findings: _Findings) -> Iterator[ClientRows]:
+        """Yield the examples of all tables, divided among this number of made-up clients."""
         of_tables = [*pieces]
         if not of_tables:
-            return {}
-        pooled = join_parts([piece.examples for piece in of_tables])
-        times = _join_times([piece.times for piece in of_tables])
+            return
+        pooled = self._order(join_rows(of_tables, NO_CLIENT, ""), findings)
         # The pieces are copied into `pooled`, so their memory is freed.
         of_tables.clear()
-        if (order := order_by_time(times, findings.remarks)) is not None:
-            pooled = _select_rows(pooled, order)
-        labels = pooled[1]
+        # The user's last rows are those of each client's own stretch of the table, so its sources are found later.
+        if not self._hold_out.last:
+            (pooled,) = findings.sources.mark([pooled])
+        labels = pooled.examples[1]
         # Given the total, the choice of sides does not depend on how the rows are divided among the clients.
         findings.sides.pooled = len(labels)
         if self._task.kind != "regression":
             labels = labels.astype(np.int64)
-        divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out)
+        ids = pooled.sources if findings.sources.has_ids else None
+        divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out, ids)
+        self._clients = len(divided)
         spool = Spool()
-        return {name: [_put_aside(_select_rows(pooled, rows), spool)] for name, rows in divided.items()}
+        waiting = {name: _put_aside(pooled.select(rows), spool) for name, rows in divided.items()}
+        has_keys = pooled.has_keys
+        del pooled
+        joined = (
+            replace(join_rows([waiting.pop(name)], name, f"client {name}"), has_keys=has_keys)
+            for name in sorted(divided)
+        )
+        yield from findings.sources.mark(joined) if self._hold_out.last else joined
 
-    def _split_client(self, rows: _ClientRows, findings: _Findings) -> Iterable[ClientPart]:
-        """Return a client's training and test part."""
-        hold_out = replace(self._hold_out, clients=self._clients)
-        persons = np.concatenate(findings.persons) if findings.persons else None
-        files = repeat_files(findings.files) if findings.files else None
-        examples = rows.examples
-        if (order := order_by_time(rows.times, findings.remarks)) is not None:
-            examples = _select_rows(examples, order)
-            persons = take_rows(persons, order)
-            files = take_rows(files, order)
-        return make_parts(self._task, rows.client, rows.where, examples, hold_out, findings.sides, persons, files)
+    def _order(self, rows: ClientRows, findings: _Findings) -> ClientRows:
+        """Return rows with the order of their times. If the user tests on the last ones, they are put into it."""
+        order = order_by_time(rows.times, findings.remarks if self._hold_out.last else Remarks())
+        rows = replace(rows, times=None)
+        if order is None or (np.diff(order) == 1).all():
+            return rows
+        return rows.select(order) if self._hold_out.last else replace(rows, order=order)
 
 
 def _allow_gaps(encoding: Columns) -> Columns:
@@ -319,48 +330,10 @@ def _allow_gaps(encoding: Columns) -> Columns:
     return Columns(*columns)
 
 
-def _divide_table(encoded: EncodedTable, examples: Examples, client: str, times: Array | None) -> Iterator[_ClientRows]:
-    """Yield a table's examples by the clients in its column. Without one, all belong to `client`."""
-    if encoded.client_place is None:
-        yield _ClientRows(client, encoded.table.where, examples, times)
-        return
-    for name, rows in group_rows(encoded.table, encoded.client_place):
-        yield _ClientRows(name, encoded.table.where, _select_rows(examples, rows), take_rows(times, rows))
-
-
-def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
-    """Join the tables of each client's folder, which follow each other."""
-    for client, group in groupby(pieces, key=lambda piece: piece.client):
-        client_pieces = list(group)
-        where = client_pieces[0].where if len(client_pieces) == 1 else f"client {client}"
-        times = _join_times([piece.times for piece in client_pieces])
-        yield _ClientRows(client, where, join_parts([piece.examples for piece in client_pieces]), times)
-
-
-def _join_times(parts: list[Array | None]) -> Array | None:
-    """Return the times of all parts. Either all have times, or none."""
-    known = [times for times in parts if times is not None]
-    return np.concatenate(known) if known else None
-
-
-def _collect_by_name(pieces: Iterator[_ClientRows]) -> dict[str, list[_Waiting]]:
-    """Return the pieces of each client. Any table may add to any client, so all of them wait until the last is read."""
-    by_name = defaultdict[str, list[_Waiting]](list)
-    spool = Spool()
-    for piece in pieces:
-        by_name[piece.client].append(_put_aside(piece.examples, spool, piece.times))
-    return by_name
-
-
-def _put_aside(examples: Examples, spool: Spool, times: Array | None = None) -> _Waiting:
+def _put_aside(rows: ClientRows, spool: Spool) -> ClientRows:
     """Hand the inputs to the spool, which keeps large amounts out of memory. The other arrays are small, and stay."""
-    x, y, weights = examples
-    return spool.put(x), y, weights, times
-
-
-def _select_rows(examples: Examples, rows: Array) -> Examples:
-    x, y, weights = examples
-    return x[rows], y[rows], None if weights is None else weights[rows]
+    x, y, weights = rows.examples
+    return replace(rows, examples=(cast("Array", spool.put(x)), y, weights))
 
 
 def group_rows(table: Table, place: int) -> list[tuple[str, Any]]:

@@ -33,6 +33,7 @@ from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.holdout.neighbours import is_log
 from edgetrain.datasets.tables.far_values import ColumnEnds
 from edgetrain.datasets.tables.files import Tables
@@ -66,6 +67,7 @@ MIN_COPIED_ROWS: Final = 30
 MIN_LOGGED_ROWS: Final = 50
 #: Only this many of a table's first rows are examined to decide whether it is a log.
 MAX_LOGGED_ROWS: Final = 200_000
+IS_SOURCE: Final = "it is an id that repeats, which a model would learn by heart"
 
 
 @dataclass(frozen=True)
@@ -117,6 +119,8 @@ class TableSurvey:
     unscaled: tuple[str, ...] = ()
     #: Sentences on what the task leaves out, because too few people have it.
     small_groups: tuple[str, ...] = ()
+    #: The column that names the rows' sources, such as their patients.
+    source_column: str | None = None
 
 
 def survey_tables(
@@ -156,7 +160,10 @@ def survey_tables(
     unlike_label = set[str]()
     is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
-    people = People(min_group, example_rows)
+    # The sources of a log's windows are not those of its rows.
+    has_rows = example_rows == 1 and not is_forecast
+    ids = IdFinder() if has_rows and options.sources is None and options.person_column is None else None
+    people = People(min_group, example_rows, options.source_column if has_rows else None)
     label_people = ColumnPeople(labels, people)
     column_people = dict[str, ColumnPeople]()
     # `names` help the reader to find the header. `USUAL` are common names of a label, such as `target`.
@@ -199,6 +206,11 @@ def survey_tables(
             client_names.update(map(read_cell_text, distinct(table.columns[client_place])[0]))
         label_place = table.place(labels.name, label_remedy())
         labels.add(table, label_place)
+        if ids is not None:
+            ids.add(table, "" if options.clients else client, client_place)
+            if not people.has_begun:
+                free = [one.name for one in surveys if not (one.is_kept or one.is_text)]
+                people.column = ids.find(labels.name, options.ignored, free)
         persons = people.identify(table)
         label_people.add(table, label_place, persons)
         if not has_trees:
@@ -237,6 +249,17 @@ def survey_tables(
     }
     if labels.values >= MIN_COPIED_ROWS:
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
+    source_column = options.source_column if has_rows else None
+    if ids is not None:
+        free = {one.name: proposals[one.name] for one in surveys if not (one.is_kept or one.name in described)}
+        unused = [*options.ignored, *(name for name, one in free.items() if isinstance(one, str))]
+        possible = [name for name, one in free.items() if isinstance(one, Number | Category)]
+        # The only input is no id, whatever it looks like.
+        source_column = ids.find(
+            labels.name, unused, possible if sum(not isinstance(one, str) for one in proposals.values()) > 1 else ()
+        )
+        if source_column in possible:
+            proposals[source_column] = IS_SOURCE
     # A column of dates can be an input without its year, which is dropped if it only rises.
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
     if is_forecast:
@@ -262,6 +285,7 @@ def survey_tables(
         scaled.append(labels.name)
         if label_people.lacks_scale and not is_forecast:
             unscaled.append(labels.name)
+    named_ids = None if source_column in (*proposals, *options.ignored) else source_column
     return TableSurvey(
         labels.name,
         why_column,
@@ -277,7 +301,7 @@ def survey_tables(
         (
             *(one.name for one in surveys if one.values and one.name in left_out),
             *options.ignored,
-            *filter(None, [options.client_column]),
+            *filter(None, dict.fromkeys([options.client_column, named_ids])),
         ),
         is_divided=options.clients is not None,
         is_log=is_logged,
@@ -289,6 +313,7 @@ def survey_tables(
         far_values=tuple(filter(None, (ends[name].describe_far_values() for name in scaled))),
         unscaled=tuple(unscaled),
         small_groups=tuple(explain_small_groups(rare, unscaled, people.too_few)),
+        source_column=source_column,
     )
 
 

@@ -21,7 +21,7 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.phases import track
-from edgetrain.contracts.columns import IGNORED, WITH_RARE, column_entries, columns_document
+from edgetrain.contracts.columns import IGNORED, SOURCE_COLUMN, WITH_RARE, column_entries, columns_document
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_proven_marks
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
@@ -237,12 +237,14 @@ class Columns:
             in choosing test rows, and tables with labels may lack such a column.
         ignored: Columns that are left out on purpose, and so get no note in a prediction.
         with_rare: Columns whose rare categories are left out on purpose, and so get no note either.
+        sources: The column of ids, such as a patient's, whose rows are all trained on or all tested.
     """
 
     # These defaults are for objects that an earlier release has cached without these attributes.
     added: tuple[str, ...] = ()
     ignored: tuple[str, ...] = ()
     with_rare: tuple[str, ...] = ()
+    sources: str | None = None
 
     def __init__(
         self,
@@ -251,6 +253,7 @@ class Columns:
         added: Sequence[str] = (),
         ignored: Sequence[str] = (),
         with_rare: Sequence[str] = (),
+        sources: str | None = None,
     ) -> None:
         if not columns or not all(isinstance(column, Column) for column in columns):
             raise TypeError("Columns takes at least one Number, Category, Date or Text")
@@ -259,6 +262,7 @@ class Columns:
         self.added = (added,) if isinstance(added, str) else tuple(map(str, added))
         self.ignored = (ignored,) if isinstance(ignored, str) else tuple(map(str, ignored))
         self.with_rare = (with_rare,) if isinstance(with_rare, str) else tuple(map(str, with_rare))
+        self.sources = None if sources is None else str(sources)
         self.names = tuple(column.name for column in columns)
         scales: list[tuple[float, float]] = []
         for column in columns:
@@ -284,13 +288,21 @@ class Columns:
         added = document.get("added", ())
         ignored = document.get(IGNORED, ())
         with_rare = document.get(WITH_RARE, ())
-        return cls(*columns, missing=document["missing"], added=added, ignored=ignored, with_rare=with_rare)
+        return cls(
+            *columns,
+            missing=document["missing"],
+            added=added,
+            ignored=ignored,
+            with_rare=with_rare,
+            sources=document.get(SOURCE_COLUMN),
+        )
 
     def to_json(self) -> dict[str, Any]:
         """Describe the columns, without the fields that have their defaults."""
         named = {"added": self.added, IGNORED: self.ignored, WITH_RARE: self.with_rare}
         lists = {key: [*names] for key, names in named.items() if names}
-        return {**columns_document([*map(describe_column, self.columns)], self.missing), **lists}
+        sources = {SOURCE_COLUMN: self.sources} if self.sources else {}
+        return {**columns_document([*map(describe_column, self.columns)], self.missing), **lists, **sources}
 
     @property
     def text_inputs(self) -> int:

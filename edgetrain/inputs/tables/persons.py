@@ -19,11 +19,15 @@ from edgetrain.inputs.tables.table import Table
 
 #: A number for each row, which the rows of one person share.
 Persons = npt.NDArray[np.int64]
+#: The number of a row whose id has neither letters nor digits.
+NO_PERSON: Final = int.from_bytes(hashlib.sha256().digest()[:8], "little", signed=True)
 WITHOUT_PERSON: Final = "Skipped rows without a person"
 #: What a spreadsheet appends to a whole number.
 NO_FRACTION: Final = re.compile(r"(?<=\d)[.,]0$")
 #: A run of digits, which is the group, or a run of letters. Punctuation is dropped.
 PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
+#: Most ids are letters and a number, which are read several times as fast.
+SIMPLE: Final = re.compile(r"([A-Za-z]*)[_-]?0*([1-9][0-9]*)")
 
 
 def person_id(text: str) -> str:
@@ -33,6 +37,8 @@ def person_id(text: str) -> str:
 
     In doubt two spellings are one person, which protects both of them more.
     """
+    if (simple := SIMPLE.fullmatch(text)) is not None:
+        return f"{simple[1].lower()}{simple[2]}."
     bare = NO_FRACTION.sub("", "".join(unicodedata.normalize("NFKD", text).casefold().split()))
     # A run of digits in any script becomes ASCII without leading zeros. The dot after it keeps `1-23` apart from
     # `12-3`.

@@ -9,10 +9,12 @@ distribution by which pooled data are divided. `RIGHT_DATA` is an example for er
 from collections.abc import Mapping
 from typing import Any, Final
 
+import numpy as np
+
 from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.owners import format_client_id
-from edgetrain.datasets.tables.frames import is_frame, split_frame
+from edgetrain.datasets.tables.frames import count_examples, is_frame, split_frame
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.sdk.data.partitions import partition
@@ -35,6 +37,18 @@ def is_pooled(given: Given) -> bool:
     return given.options.client_column is None and (is_frame(given.data) or is_pair(given.data))
 
 
+def list_positions(given: Given) -> dict[str, Any]:
+    """Return the positions that each client's examples have in pooled data."""
+    x, y, *_ = convert_to_pair("data", given.data, given)
+    return {name: rows for name, (rows, _) in _partition(given, np.arange(count_examples(x)), y).items()}
+
+
+def _partition(given: Given, values: Any, y: Any) -> dict[str, tuple[Any, Any]]:
+    """Divide something of each pooled example among the clients. The same labels and seed give the same rows."""
+    clients = CLIENTS if given.options.clients is None else given.options.clients
+    return partition(values, y, clients, alpha=given.options.alpha, seed=given.seed)
+
+
 def _divide(given: Given) -> Mapping[str, Any]:
     """Return the data of each client by its name; data without owners are divided."""
     data = given.data
@@ -42,13 +56,8 @@ def _divide(given: Given) -> Mapping[str, Any]:
     _refuse_tf_data("data", data)
     if is_pooled(given):
         x, y, *weights = convert_to_pair("data", data, given)
-        arguments: dict[str, Any] = {
-            "clients": CLIENTS if given.options.clients is None else given.options.clients,
-            "alpha": given.options.alpha,
-            "seed": given.seed,
-        }
-        parts = partition(x, y, **arguments)
-        weighted = [partition(one, y, **arguments) for one in weights]  # the same labels and seed give the same rows
+        parts = _partition(given, x, y)
+        weighted = [_partition(given, one, y) for one in weights]
         # The sample weights were divided in the place of `x`, so they are the first item of each client's pair.
         return {name: (*part, *(one[name][0] for one in weighted)) for name, part in parts.items()}
     refuse(given, ("clients", "alpha"), "data that are divided among clients already")

@@ -20,7 +20,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from edgetrain.common.reporter import Reporter
-from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.formats import list_combinable, list_named_sources
 from edgetrain.datasets.from_options import (
@@ -29,12 +28,19 @@ from edgetrain.datasets.from_options import (
     choose_source,
     with_test_clients,
 )
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.named_inputs import Inputs, MemorySource
 from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import UsageError
-from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, has_pairs, is_pooled, list_clients
+from edgetrain.sdk.arguments.arrays import (
+    ARRAY_OPTIONS,
+    has_pairs,
+    is_pooled,
+    list_clients,
+    list_positions,
+)
 from edgetrain.sdk.arguments.given import LEARNED, RIGHT_DATA, Given, refuse, refuse_other_options
 from edgetrain.sdk.arguments.tables import complete_model, convert_series, list_frames, resolve_frame_options
 from edgetrain.sdk.arguments.tasks import is_model, is_new_task, is_task, resolve_task
@@ -186,6 +192,8 @@ def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
     what = "arrays or several label columns: expected files, or DataFrames with one label column"
     refuse_other_options(given, {*ARRAY_OPTIONS, "test_last"}, what)
     options = given.options
+    if options.sources not in (None, NO_SOURCES):
+        raise UsageError(f"sources is {options.sources!r}, which cannot be used with {what}, or sources={NO_SOURCES!r}")
     clients = list_clients(given)
     if given.test is not None and options.test_share is None:
         options = replace(options, test_share=0)
@@ -202,10 +210,7 @@ def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
     # *Pooled* data were given as a whole, and their clients are made up. Otherwise, each client is a real owner.
     source = MemorySource(inputs, clients, hold_out, are_owners=not is_pooled(given))
     if is_pooled(given):
-        # The source also keeps all examples in their original order. They are converted a second time for that, with
-        # separate remarks, so that none is reported twice.
-        whole = convert_to_pair("data", given.data, given)
-        source.undivided = replace(inputs, remarks=Remarks()).example("data", *whole)
+        source.positions = list_positions(given)
     # If the data are refused, this adds to the error what is new in them, such as further classes.
     with TaskData(task, labels=source.list_labels()).explain_refusals():
         yield task, add_test_set(task, with_test_clients(source, options.test_clients, given.seed), given, inputs)

@@ -18,6 +18,7 @@ from typing import Any
 from edgetrain.common.options import list_texts
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.from_options import wants_forecast
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.frames import is_frame, is_named, is_series, join_columns
 from edgetrain.datasets.tables.with_trees import find_label_column
@@ -67,7 +68,8 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
     if not all(map(is_frame, parts.values())):
         return None
     # `ARRAY_OPTIONS` are the options that work without the reader of tables.
-    if is_new_task(given.task) or not ARRAY_OPTIONS.issuperset(given.options.given()):
+    has_ids = given.options.sources not in (None, NO_SOURCES)
+    if is_new_task(given.task) or has_ids or not ARRAY_OPTIONS.issuperset(given.options.given()):
         return parts
     if is_model(given.task) and given.input_kind is None:
         return None
@@ -137,6 +139,13 @@ def complete_model(given: Given, frames: Mapping[str, Any] | None) -> Task:
     if frames is None or not is_model(given.task) or given.input_kind is not None or given.options.no_header:
         return resolve_task(given, None)
     ignored = [*list_texts(given.options.ignore_column)]
+    if given.options.sources not in (
+        None,
+        NO_SOURCES,
+        given.options.client_column,
+        *list_texts(given.options.keep_column),
+    ):
+        ignored.append(given.options.sources)
     clients = {}
     for name, frame in frames.items():
         used = frame.drop(columns=ignored, errors="ignore")  # the reader refuses a name that no column has

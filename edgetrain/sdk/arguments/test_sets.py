@@ -48,10 +48,10 @@ def add_test_set(
     if isinstance(data, TableSource) and given.earlier_columns:
         data.earlier_columns = given.earlier_columns(task.name)
     if is_frame(given.test) and isinstance(data, TableSource):
-        return WithTestSet(task, data, data.encode_table(data.read_frame("test", given.test)))
+        return data.add_test_table(data.read_frame("test", given.test))
     if is_frame(given.test) and reads_tables(task) and not columns_of(task):
         # The task reads tables but has no columns, so the DataFrame is a log.
-        return WithTestSet(task, data, _read_test_recording(task, given))
+        return WithTestSet(task, data, _read_test_recording(task, given), given.options.sources)
     x, y, *weights = convert_to_pair("test", given.test, given)
     if weights:
         raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
@@ -60,7 +60,7 @@ def add_test_set(
         # Any other pair is converted by `Inputs`, with the columns of the clients' tables.
         if label := name_pair_labels(replace(given, task=task), [(x, y)]):
             table = data.read_frame("test", join_columns("test", (x, y), label))
-            return WithTestSet(task, data, data.encode_table(table))
+            return data.add_test_table(table)
         inputs = Inputs(task, columns=data.inputs.columns)
     elif isinstance(data, ArraySource) and data.columns:
         inputs = inputs or Inputs(task, data.columns)
@@ -70,7 +70,7 @@ def add_test_set(
             "test is a DataFrame, but the data are files: "
             "expected test=(x, y) with arrays in the order of their columns"
         )
-    return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y))
+    return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y), given.options.sources)
 
 
 def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:

@@ -1,0 +1,88 @@
+"""Give the rows of an import's tables the keys of their ids (ADR 61).
+
+The column of ids is the one that the user names, or else the one that the task has recorded. Without either,
+`holdout/ids.py` searches the columns that the task does not use.
+"""
+
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import chain
+from typing import Final
+
+from edgetrain.datasets.holdout.ids import IdFinder, choose_by_name, read_ids
+from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.tables.encoder import EncodedTable
+from edgetrain.datasets.tables.files import TableOptions
+from edgetrain.inputs.tables.examples import Form
+
+#: The first tables decide, until they have this many cells. An id may be once in each, so there are at least two.
+MAX_CELLS: Final = 2_000_000
+MIN_TABLES: Final = 2
+
+_Read = tuple[EncodedTable, ClientRows]
+
+
+class TableIds:
+    """Finds the column of ids, and reads it in all tables."""
+
+    def __init__(self, options: TableOptions, form: Form, hold_out: HoldOut) -> None:
+        self._label = form.learned[0]
+        self._is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart
+        self._named = options.source_column or (None if hold_out.sources == NO_SOURCES else hold_out.sources)
+        # Whoever asks for the last rows tests on the same people again.
+        self._is_off = self._named is None and (hold_out.sources == NO_SOURCES or hold_out.last)
+        self._recorded = form.columns.sources if form.columns else None
+        self._has_clients = options.clients is None
+        self._column: str | None = None
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the user has named the column."""
+        return self._named is not None
+
+    def mark(self, tables: Iterator[_Read], sources: RowSources) -> Iterator[_Read]:
+        """Yield the tables, whose rows have their ids as `sources`. `sources` learns the name of the column."""
+        self._column = self._named
+        sources.is_certain = self.is_named
+        if not (self._is_off or self.is_named or self._is_apart):
+            tables = self._find_column(tables)
+            sources.is_certain = True
+        for encoded, rows in tables:
+            if self._is_apart and not (self._is_off or self.is_named):
+                # No client's values may decide about the rows of another.
+                self._column = self._find_recorded(encoded) or choose_by_name(encoded.unused)
+            if self._column is None:
+                yield encoded, rows
+            else:
+                sources.column = self._column
+                yield encoded, replace(rows, sources=read_ids(encoded.table, self._column, rows.examples[0]))
+
+    def read(self, test: EncodedTable) -> Sources | None:
+        """Return the ids of a test set's rows, if it has the column of the tables that were marked."""
+        if self._column is None or test.examples is None or test.table.find(self._column) is None:
+            return None
+        return read_ids(test.table, self._column, test.examples[0])
+
+    def _find_recorded(self, encoded: EncodedTable) -> str | None:
+        return self._recorded if self._recorded and encoded.table.find(self._recorded) is not None else None
+
+    def _find_column(self, tables: Iterator[_Read]) -> Iterator[_Read]:
+        """Read the first tables to find the column, and return all tables."""
+        finder = IdFinder()
+        first = deque[_Read]()
+        cells = 0
+        for encoded, rows in tables:
+            first.append((encoded, rows))
+            self._column = self._find_recorded(encoded)
+            if self._column is not None or not first[0][0].unused:
+                break
+            finder.add(encoded.table, rows.client if self._has_clients else "", encoded.client_place)
+            cells += len(encoded.table) * len(encoded.table.names)
+            if cells > MAX_CELLS and len(first) >= MIN_TABLES:
+                break
+        if first and self._column is None:
+            self._column = finder.find(self._label, first[0][0].unused)
+        return chain((first.popleft() for _ in range(len(first))), tables)
