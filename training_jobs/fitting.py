@@ -32,6 +32,7 @@ from edgetrain.models.detection.findings import findings_in, spread_rows
 from edgetrain.models.inference.references import sample_reference
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import detections_in, thresholds_for
+from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, name_beside, require_weight
 from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.building import licence_files
@@ -88,6 +89,7 @@ def fit(
     *,
     validation: tuple[Array, Array] | None = None,
     sources: Array | None = None,
+    test_sources: Array | None = None,
     base: BaseVersion | None = None,
     corrected: Sequence[int] = (),
     began: float | None = None,
@@ -109,6 +111,7 @@ def fit(
         log: gets a line of metrics for each epoch, and other notes.
         validation: examples and their labels. By default a part of the training examples is held out.
         sources: each training example's source. That part then has whole sources.
+        test_sources: each test example's source, over which the intervals are computed.
         base: the version to start from.
         corrected: the indices of examples from feedback.
             They are repeated until they make up `CORRECTED_SHARE` of an epoch.
@@ -145,6 +148,8 @@ def fit(
             began=began,
         )
         base = BaseVersion(program_weights(with_frozen_backbone.model))
+    beside = name_beside(data.test_sample_weight, test_sources)
+    require_weight(beside)
     train = np.arange(len(data.y))
     held_out_weight = None
     if validation is None:
@@ -160,6 +165,7 @@ def fit(
     for note in carried:
         log(note)
     validation_weights = learner.compute_label_weights(validation[1], held_out_weight)
+    validated = name_beside(held_out_weight if held_out_weight is not None and held_out_weight.any() else None)
     # `origins` records where each of the task's settings came from: here, from the model's own `compile` call.
     if learner.task.origins.get("optimizer") == COMPILE:
         log(
@@ -199,7 +205,7 @@ def fit(
             with limit.epoch():
                 metrics = {
                     "train_loss": learner.epoch(state.epoch),
-                    **learner.evaluate(VALIDATION, *validation, validation_weights),
+                    **learner.evaluate(VALIDATION, *validation, validation_weights, validated),
                 }
         except TimeIsUp as error:
             if not state.epoch:
@@ -224,7 +230,7 @@ def fit(
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
         stored_checkpoints.write(state, learner.export_state())
     learner.restore(stored_checkpoints.read_tensors(state.best))
-    return replace(_evaluate_trained_model(learner, state, data, train, validation, log), carried=carried)
+    return replace(_evaluate_trained_model(learner, state, data, beside, train, validation, log), carried=carried)
 
 
 def _check_publishable(learner: Learner) -> None:
@@ -255,11 +261,17 @@ def _check_tunable(task: Task, name: str) -> None:
 
 
 def _evaluate_trained_model(
-    learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: LogLine
+    learner: Learner,
+    state: State,
+    data: Examples,
+    beside: Beside,
+    train: Array,
+    validation: tuple[Array, Array],
+    log: LogLine,
 ) -> FitResult:
     """Evaluate the kept weights on the test set, and choose a detector's thresholds.
 
-    `train` has the training examples' indices.
+    `beside` has the test examples' weights and sources, and `train` the training examples' indices.
     """
     from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
     from edgetrain.tasks.tuning import round_to_half
@@ -274,12 +286,12 @@ def _evaluate_trained_model(
         # so that the metrics are those of the published weights.
         # `tuned` has the backbone's variables if `tune_backbone` has trained them, and is otherwise empty.
         round_to_half(learner.tuned)
-    tested = learner.evaluate(TEST, data.test_x, data.test_y)
+    tested = learner.evaluate(TEST, data.test_x, data.test_y, beside=beside)
     log(f"kept epoch={state.best} {format_metrics(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
     if is_detector:
         # The baseline for comparison: the AP50 of a constant box.
-        metrics |= constant_metrics(data.test_y, learner.spec.labels)
+        metrics |= constant_metrics(data.test_y, learner.spec.labels, data.test_sample_weight)
         validation_x, validation_y = validation
         # The thresholds are chosen on the validation set, and are None if the detector finds none of its objects.
         thresholds = thresholds_for(learner.spec, learner.predict(validation_x), validation_y)
@@ -290,11 +302,10 @@ def _evaluate_trained_model(
     licences = licence_files(learner.model)
     quality: ModelResults
     if is_detector:
-        quality = _measure_detector_quality(learner, data, train, min_score, is_chosen=doubt_score is not None)
+        quality = _measure_detector_quality(learner, data, beside, train, min_score, is_chosen=doubt_score is not None)
     else:
-        quality = assess_answers(
-            learner.spec, metrics, data.test_y, learner.predict(data.test_x), learner.compute_label_mask(data.test_x)
-        )
+        answers, counted = learner.predict(data.test_x), learner.compute_label_mask(data.test_x)
+        quality = assess_answers(learner.spec, metrics, data.test_y, answers, counted, beside=beside)
     # The histograms of test examples and their answers, with which the monitoring compares later input.
     reference = sample_reference(learner.spec, data.test_x, learner.predict, min_score)
     return FitResult(
@@ -312,7 +323,7 @@ def _evaluate_trained_model(
 
 
 def _measure_detector_quality(
-    learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool
+    learner: Learner, data: Examples, beside: Beside, train: Array, min_score: float, *, is_chosen: bool
 ) -> Quality:
     """Measure a detector at `min_score`, on the test set and on a sample of its training images.
 
@@ -320,8 +331,9 @@ def _measure_detector_quality(
     the threshold was chosen on the validation set.
     """
 
-    def measure(x: Array, y: Array) -> Findings:
-        return findings_in(detections_in(learner.spec, learner.predict(x)), y, learner.spec.labels, min_score)
+    def measure(x: Array, y: Array, beside: Beside = NOTHING_BESIDE) -> Findings:
+        detected = detections_in(learner.spec, learner.predict(x))
+        return findings_in(detected, y, learner.spec.labels, min_score, beside=beside)
 
     # An evenly spread sample of the training examples, of limited size.
     rows = np.sort(train)[spread_rows(len(train))]
@@ -330,7 +342,7 @@ def _measure_detector_quality(
         model=learner.spec.model,
         min_score=min_score,
         chosen_on="validation" if is_chosen else "nothing",
-        test=measure(data.test_x, data.test_y),
+        test=measure(data.test_x, data.test_y, beside),
         training=measure(data.x[rows], data.y[rows]),
     )
 

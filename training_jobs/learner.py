@@ -26,7 +26,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.cores import usable_cores
-from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec, TensorSpec
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.models.detection.centres import with_mirrored
 from edgetrain.models.detection.views import GENTLE, STRONG, FixedView, Views, stacked
@@ -34,6 +34,7 @@ from edgetrain.models.inference.raw_inputs import add_column_names
 from edgetrain.models.runtime.features import Features, Seen, SharedCache, compute_features
 from edgetrain.models.runtime.loading import load
 from edgetrain.models.runtime.metrics.evaluation import scores_of
+from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, weigh_answers
 from edgetrain.models.runtime.weighting import weighting_of
 from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
@@ -264,10 +265,13 @@ class Learner:
         spec = self.spec
         return weighting_of(y, self._steps, None, spec.class_weight, sample_weight).weights if spec.weighted else None
 
-    def evaluate(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
+    def evaluate(
+        self, part: str, x: Array, y: Array, weights: Array | None = None, beside: Beside = NOTHING_BESIDE
+    ) -> dict[str, float]:
         """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`.
 
-        `part` names the examples, such as "validation". `weights` are those of the labels in the loss.
+        `part` names the examples, such as "validation". `weights` are those of the labels in a loss as in training. The
+        sample weights in `beside` count in the metrics, and without `weights` in the loss, too.
         """
         size = self._hyperparameters.batch_size
         answers = self.predict(x)
@@ -277,10 +281,16 @@ class Learner:
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
         counted = self.compute_label_mask(x)
-        scores = {"loss": _compute_masked_mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
+        if weights is not None:
+            scores = {"loss": _compute_masked_mean(losses[: len(x)] * weights, counted)}
+        else:
+            factors = (
+                beside.get(SAMPLE_WEIGHT) if self.spec.kind == "detection" else weigh_answers(beside, answers, counted)
+            )
+            scores = {"loss": _compute_masked_mean(losses[: len(x)], counted if factors is None else factors)}
         # A diverged model gets no further metrics. `fit` raises an error for its loss.
         if math.isfinite(scores["loss"]):
-            scores |= scores_of(self.spec, answers, y, self._compute_custom_metrics, counted)
+            scores |= scores_of(self.spec, answers, y, self._compute_custom_metrics, counted, beside=beside)
         return {f"{part}_{name}": value for name, value in scores.items()}
 
     def predict(self, x: Array) -> Array:
@@ -348,8 +358,12 @@ def _disable_fusion() -> Iterator[None]:
 
 
 def _compute_masked_mean(values: Array, counted: Array | None) -> float:
-    """Return the mean of the values that `counted` selects, or of all if it is None."""
-    return float((values if counted is None else values[counted]).mean())
+    """Return the mean of the values, each by its weight in `counted`, which is 0 or false for padding."""
+    if counted is None:
+        return float(values.mean())
+    # The value of a whole example counts by the weights of its steps.
+    factors = counted.reshape(*values.shape, -1).sum(-1)
+    return float(np.average(values[factors > 0], weights=factors[factors > 0]))
 
 
 def _pad_to_whole_batches(examples: int, size: int) -> Array:

@@ -151,11 +151,11 @@ def _assess_test_clients(folders: JobFolders) -> Assessment | None:
     The test channel has one file for each client, so a file's position is the client's number.
     """
     parts = [weights.decode_as_views(file.read_bytes()) for file in sorted(folders.channel(TEST).iterdir())]
-    x, y = (np.concatenate([part[name] for part in parts]) for name in ("x", "y"))
+    tensors = {name: np.concatenate([part[name] for part in parts]) for name in parts[0]}
     clients = [number for number, part in enumerate(parts) for _ in part["y"]]
     spec = TaskSpec.model_validate_json((folders.model / keys.SPEC_FILE).read_bytes())
     with quiet():  # LiteRT prints a greeting
-        return measure(folders.model, spec, x, y, clients).assessment
+        return measure(folders.model, spec, tensors["x"], tensors["y"], clients, beside=tensors).assessment
 
 
 def _list_untrained(folders: JobFolders, task: Task) -> list[str]:

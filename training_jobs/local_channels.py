@@ -58,7 +58,7 @@ def _load_task_parts(task: Task) -> list[ClientPart]:
     return [
         # The second argument is whether the part is held out for the test.
         ClientPart(task.name, False, data.x, data.y, sample_weight=data.sample_weight),
-        ClientPart(task.name, True, data.test_x, data.test_y),
+        ClientPart(task.name, True, data.test_x, data.test_y, sample_weight=data.test_sample_weight),
     ]
 
 

@@ -80,12 +80,13 @@ def _train(folders: JobFolders, task: Task, hyperparameters: Hyperparameters) ->
     fitted = fit(
         task,
         name,
-        Examples(train.x, train.y, test.x, test.y, train.sample_weight),
+        Examples(train.x, train.y, test.x, test.y, train.sample_weight, test_sample_weight=test.sample_weight),
         hyperparameters,
         folders.checkpoints,
         _say,
         validation=None if validation is None else (validation.x, validation.y),
         sources=train.sources,
+        test_sources=test.sources,
         base=read_base(folders),
         # These are the positions of the examples from users' feedback, which `fit` repeats in each epoch.
         corrected=train.corrected,

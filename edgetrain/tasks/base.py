@@ -46,7 +46,8 @@ class Examples:
 
     `x`: float32 [examples, ...]; `y`: int32 [examples], or [examples, labels] for several labels or numbers;
     and the same for the test set.
-    `sample_weight` has the weights of the training examples, for a task that is `weighted`.
+    `sample_weight` has the weights of the training examples, for a task that is `weighted`, and `test_sample_weight`
+    those of the test examples.
     `is_drawn` says that Edgetrain has chosen the test set.
     """
 
@@ -56,6 +57,7 @@ class Examples:
     test_y: npt.NDArray[Any]
     sample_weight: npt.NDArray[Any] | None = None
     is_drawn: bool = False
+    test_sample_weight: npt.NDArray[Any] | None = None
 
 
 @dataclass(frozen=True)

@@ -21,7 +21,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import move_thresholds
-from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TABLE_COLUMNS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import ProgramInvalid
 from edgetrain.models.detection.centres import LOGITS
@@ -30,10 +30,11 @@ from edgetrain.models.detection.scoring import average_precision, precision_by_c
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import FrozenModel
-from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.assessing import assess_answers, note_unweighted
 from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
+from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, require_weight, weigh_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: The lowest score of a detection that is measured. It is low because average precision ranks all detections, also
@@ -66,6 +67,7 @@ def measure(
     owners: Sequence[str] = (),
     deadline: float = math.inf,
     stored_x: Array | None = None,
+    beside: Beside = NOTHING_BESIDE,
 ) -> Measured:
     """Measure the `model.tflite` in `folder` by the metrics that `spec` names.
 
@@ -74,12 +76,13 @@ def measure(
         spec: describes the examples. Its thresholds are the model's, in the order of the model's own classes.
         x: the examples, as the model takes them.
         y: their labels.
-        clients: the client of each example, if whole clients were held out. The intervals are then over clients.
+        clients: the client of each example, if whole clients were held out. These are then the sources.
         classes: the model's classes if they differ from those of `spec`, each with its position in `spec` or None. The
             task's own metrics are then left out, because they are functions of other classes.
         owners: the name of each example's client, for the results by client.
         deadline: a time of `time.monotonic` by which all examples must be answered.
         stored_x: if `x` was converted for a model with other inputs, the examples as `spec` describes them.
+        beside: the examples' dict of labels, which may have their weights and sources.
 
     Raises:
         ProgramInvalid: it is not a model of this task.
@@ -91,7 +94,7 @@ def measure(
             detector.detect(image, min_score=MIN_SCORE)
             for image in _yield_until(x.astype(np.uint8, copy=False), deadline)
         ]
-        return measure_detections(spec, detections, y, detector.spec.min_score, classes)
+        return measure_detections(spec, detections, y, detector.spec.min_score, classes, beside)
     model = (folder / keys.MODEL_FILE).read_bytes()
     answers = None
     # Many rows of a table are faster in batches. These do not watch the clock, so they are used only without a
@@ -114,7 +117,7 @@ def measure(
         counted = program.counted(x)
     inputs = x if stored_x is None else stored_x
     return measure_answers(
-        spec, answers, y, clients, classes, x=inputs, owners=owners, own=measure_custom, counted=counted
+        spec, answers, y, clients, classes, x=inputs, owners=owners, own=measure_custom, counted=counted, beside=beside
     )
 
 
@@ -132,10 +135,11 @@ def measure_detections(
     y: Array,
     min_score: float,
     classes: Mapping[str, int | None] | None = None,
+    beside: Beside = NOTHING_BESIDE,
 ) -> Measured:
     """Measure the detections in each image against the true objects `y`.
 
-    `min_score` is the detector's own threshold, which is only passed on. `classes` is as in `measure`.
+    `min_score` is the detector's own threshold, which is only passed on. `classes` and `beside` are as in `measure`.
     """
     if classes:  # objects of a further class are not labelled, so its detections are neither right nor wrong
         places = [*classes.values()]
@@ -143,8 +147,9 @@ def measure_detections(
             tuple(replace(one, label=place) for one in found if (place := places[one.label]) is not None)
             for found in detections
         ]
-    by_class = precision_by_class(detections, y, spec.labels)
-    return Measured(average_precision(detections, y, spec.labels), by_class, tuple(detections), min_score)
+    weights = beside.get(SAMPLE_WEIGHT)
+    by_class = precision_by_class(detections, y, spec.labels, weights)
+    return Measured(average_precision(detections, y, spec.labels, weights), by_class, tuple(detections), min_score)
 
 
 def measure_answers(
@@ -158,6 +163,7 @@ def measure_answers(
     owners: Sequence[str] = (),
     own: Measure | None = None,
     counted: Array | None = None,
+    beside: Beside = NOTHING_BESIDE,
 ) -> Measured:
     """Measure logits or predicted numbers.
 
@@ -165,14 +171,17 @@ def measure_answers(
     `x` gives a regression's naive answers: those that need no model, such as a forecast's last reading. The other
     arguments are as in `measure`.
     """
+    require_weight(beside)
     # Classes that only the model has are placed after those of the task.
     extra_classes = [name for name, place in (classes or {}).items() if place is None]
     places = [
         len(spec.labels) + extra_classes.index(name) if place is None else place
         for name, place in (classes or {}).items()
     ]
-    # `places` now has the new position of each of the model's classes, and `kept` selects what is not padding.
-    kept = slice(None) if counted is None else counted
+    # `places` now has the new position of each of the model's classes. `kept` leaves out padding, unless its weight
+    # of 0 does.
+    weights = weigh_answers(beside, answers, counted)
+    kept = slice(None) if counted is None or weights is not None else counted
     is_binary = spec.kind == "classification" and len(spec.labels) == 2
     if classes:
         own = None
@@ -190,15 +199,15 @@ def measure_answers(
         # these two. Thresholds that are None stay None.
         scored_spec = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
         scored = reduce_to_two(answers, y, spec.thresholds)
-    metrics = scores_of(scored_spec, scored, y, own, counted)
+    metrics = scores_of(scored_spec, scored, y, own, counted, beside=beside)
     # `score` is the metric by which versions are compared. `compute_loss` returns None for a loss that only the
     # training program can compute.
-    if spec.score == "loss" and (loss := compute_loss(spec.kind, spec.loss, scored[kept], y[kept])) is not None:
+    loss = compute_loss(spec.kind, spec.loss, scored[kept], y[kept], weights) if spec.score == "loss" else None
+    if loss is not None:
         metrics = {"loss": loss, **metrics}
-    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds)
-    return Measured(
-        metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners, x)
-    )
+    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds, weights)
+    assessment = assess_answers(spec, metrics, y, answers, counted, clients, owners, x, beside)
+    return Measured(metrics, by_class, assessment=note_unweighted(assessment, spec, metrics))
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:

@@ -13,10 +13,12 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
+from edgetrain.errors import DataInvalid
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.models.runtime.own_data import Inputs, OwnData
 
 Beside = Mapping[str, Array]
+BESIDE: Final = (SAMPLE_WEIGHT, SOURCES)
 NOTHING_BESIDE: Final[Beside] = MappingProxyType({})
 
 
@@ -33,12 +35,19 @@ def decode_arrays(body: bytes) -> tuple[Array, dict[str, Array]]:
 
 def name_beside(sample_weight: Array | None, sources: Array | None = None) -> dict[str, Array]:
     """Return those of the two arrays that exist, by their names in a dict of labels."""
-    return {name: one for name, one in ((SAMPLE_WEIGHT, sample_weight), (SOURCES, sources)) if one is not None}
+    return {name: one for name, one in zip(BESIDE, (sample_weight, sources), strict=True) if one is not None}
 
 
 def is_weightless(beside: Beside) -> bool:
     """Return whether the examples have weights, and all of them are 0."""
     return SAMPLE_WEIGHT in beside and not beside[SAMPLE_WEIGHT].any()
+
+
+def require_weight(beside: Beside) -> None:
+    """Raise `DataInvalid` if no example counts."""
+    if is_weightless(beside):
+        examples = len(beside[SAMPLE_WEIGHT])
+        raise DataInvalid(f"all {examples:,} test examples have the {SAMPLE_WEIGHT} 0: expected some above 0")
 
 
 def repeat_for_answers(values: Array, answers: Array) -> Array:

@@ -28,6 +28,7 @@ from edgetrain.errors import DataInvalid
 from edgetrain.inputs import encoders
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.models.runtime.stored_examples import BESIDE
 from edgetrain.models.runtime.trainers.program import TrainerProgram
 
 #: `x`, and the arrays of `y` by name.
@@ -82,7 +83,11 @@ def pair_examples(program: TrainerProgram, interface: ModelInterface, sets: Iter
 
 
 def _pair_rows(x: Array, y: Mapping[str, Array], rows: Array) -> Paired:
-    """Pair examples from Edgetrain's readers, which encode tables and images with the same code as requests."""
+    """Pair examples from Edgetrain's readers, which encode tables and images with the same code as requests.
+
+    A graph has to agree with its trainer on every example, so sample weights and sources are left out.
+    """
+    y = {name: labels for name, labels in y.items() if name not in BESIDE}
     if len(rows) < len(x):
         x = x[rows]
         y = {name: labels[rows] for name, labels in y.items()}

@@ -16,10 +16,9 @@ from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.federated.weights import decode_as_views
 from edgetrain.models.evaluation.onnx_checks import read_onnx_check
 from edgetrain.models.evaluation.verdicts import is_private
-from edgetrain.models.runtime.own_data import OwnData
+from edgetrain.models.runtime.stored_examples import decode_examples
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_folders import ClientFolders
 from edgetrain.sdk.models.exports import Exporter, Weights
@@ -95,9 +94,4 @@ def _read_test_sets(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> It
     if spec.reads_own_data != (index.source.get("kind") == ClientFolders.kind) or difference(index, spec) is not None:
         raise DataInvalid("the imported test set has other inputs or labels than this version")
     for entry in index.client_tests if spec.reads_own_data and not has_public_test(index) else [index.test]:
-        body = read_verified(data, entry.key, entry.sha256)
-        if spec.reads_own_data:
-            yield OwnData.decoded(body), {}
-        else:
-            tensors = decode_as_views(body)
-            yield tensors["x"], {spec.y[0].name: tensors[spec.y[0].name]}
+        yield decode_examples(spec, read_verified(data, entry.key, entry.sha256))

@@ -10,6 +10,7 @@ import time
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import (
+    SAMPLE_WEIGHT,
     DataIndex,
     FileEntry,
     Manifest,
@@ -22,7 +23,6 @@ from edgetrain.contracts import (
 from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.errors import ObjectNotFound
-from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
 from edgetrain.models.evaluation.kept_thresholds import (
@@ -34,6 +34,7 @@ from edgetrain.models.evaluation.kept_thresholds import (
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.runtime.frozen import Measured, measure
+from edgetrain.models.runtime.stored_examples import Beside, decode_arrays
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.central_trainings import MeasuredModel, judge_training
 from edgetrain.server.comparison.on_test_set import measure_live
@@ -68,21 +69,25 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         spec = set_thresholds(spec, kept.thresholds)
         # None says that the model has the classes of `spec`. The other two give each test row's client, for the
         # confidence intervals and for the results by client.
-        measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
+        labels = y[spec.y[0].name]
+        measured = measure(
+            trained.folder, spec, x, labels, index.test_row_clients, None, index.test_row_owners, beside=y
+        )
         is_detector = spec.kind == "detection"
         # People correct a detector by its worst images, so these come from the validation set if there is one. The
         # test set then stays untouched.
         shown = measured
-        objects = y
+        objects = labels
         if is_detector and index.validation is not None:
-            images, objects = _read_examples(stores, index.validation)
+            images, validated = _read_examples(stores, index.validation)
+            objects = validated[spec.y[0].name]
             shown = measure(trained.folder, spec, images, objects)
         live = find_live(stores.models, training.task)
         live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     quality: ModelResults | None = None
     if is_detector:
         # These are the scores of a constant box, which the gate requires a detector to beat.
-        metrics = measured.metrics | constant_metrics(y, spec.labels)
+        metrics = measured.metrics | constant_metrics(labels, spec.labels, y.get(SAMPLE_WEIGHT))
         # A detector may also have learned from feedback, so the import does not show which classes it lacks.
         quality = name_lacking_classes(_make_quality(trained.listed, spec, measured, y, index), spec.labels, ())
     else:
@@ -133,12 +138,10 @@ def _find_version(stores: RoundStores, task: str, version: int | None) -> Manife
     return find_record(stores.models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
 
 
-def _make_quality(
-    trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex
-) -> Quality:
+def _make_quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, y: Beside, index: DataIndex) -> Quality:
     """Return the exported detector's results on the test set, with those of the job on its training images.
 
-    `trained` is the manifest that the job wrote, and `objects` are the true boxes of the test images.
+    `trained` is the manifest that the job wrote, and `y` has the true boxes of the test images.
     """
     training = trained.quality.training if isinstance(trained.quality, Quality) else None
     return Quality(
@@ -148,7 +151,13 @@ def _make_quality(
         # The job records a `doubt_score` if it has chosen the thresholds on validation images.
         chosen_on="nothing" if trained.doubt_score is None else "validation",
         test=findings_in(
-            measured.found, objects, spec.labels, measured.min_score, index.test_row_clients, index.test_row_owners
+            measured.found,
+            y[spec.y[0].name],
+            spec.labels,
+            measured.min_score,
+            index.test_row_clients,
+            index.test_row_owners,
+            y,
         ),
         training=training,
         # This is the reason why results on the training images are missing: an earlier release ran the job.
@@ -156,6 +165,5 @@ def _make_quality(
     )
 
 
-def _read_examples(stores: RoundStores, part: FileEntry) -> tuple[Array, Array]:
-    examples = weights.decode(read_verified(stores.data, part.key, part.sha256))
-    return examples["x"], examples["y"]
+def _read_examples(stores: RoundStores, part: FileEntry) -> tuple[Array, dict[str, Array]]:
+    return decode_arrays(read_verified(stores.data, part.key, part.sha256))

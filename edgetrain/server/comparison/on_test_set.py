@@ -23,12 +23,12 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, Manifest, TaskSpec
-from edgetrain.federated import weights
 from edgetrain.federated.privacy.measurements import explain_uncovered
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
 from edgetrain.models.runtime.frozen import Measured, measure
+from edgetrain.models.runtime.stored_examples import decode_arrays
 from edgetrain.notes import has_code
 from edgetrain.storage.base import ObjectStore, read_verified
 
@@ -144,7 +144,7 @@ def measure_version(
     program_folder: Path,
     test_spec: TaskSpec,
     x: Array,
-    y: Array,
+    y: Mapping[str, Array],
     index: DataIndex,
     deadline: float = math.inf,
     *,
@@ -159,7 +159,7 @@ def measure_version(
         program_folder: Has the training program of `test_spec`, which computes a task's own metrics and padding masks.
         test_spec: The `task.json` for which the examples were stored.
         x: The inputs of the test set.
-        y: Its labels.
+        y: Its labels by name, with any weights and sources.
         index: The index of its import.
         deadline: The time of `time.monotonic` at which the measurement is given up.
         may_scale: Whether a detector scales larger images down, as it does for requests. Smaller images are never
@@ -190,7 +190,7 @@ def measure_version(
             owners = index.test_row_owners
             # The labels and metrics are those of the examples, but the model answers by its own thresholds.
             spec = test_spec.with_thresholds(model_spec.thresholds)
-            return measure(folder, spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
+            return measure(folder, spec, inputs, y[spec.y[0].name], clients, classes, owners, deadline, x, y)
 
         try:
             measured = measure_by_names(measure_with, version.version, model_spec, test_spec)
@@ -211,7 +211,7 @@ def measure_live(
     program_folder: Path,
     test_spec: TaskSpec,
     x: Array,
-    y: Array,
+    y: Mapping[str, Array],
     index: DataIndex,
     deadline: float = math.inf,
 ) -> LiveResult:
@@ -244,10 +244,7 @@ def measure_both(
     """
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-        # A test set is a safetensors file, like weights. The arrays share the memory of `test_set`.
-        examples = weights.decode_as_views(test_set)
-        x = examples["x"]
-        y = examples[test_spec.y[0].name]
-        metrics = measure(folder, test_spec, x, y).metrics
+        x, y = decode_arrays(test_set)
+        metrics = measure(folder, test_spec, x, y[test_spec.y[0].name], beside=y).metrics
         (folder / keys.MODEL_FILE).unlink(missing_ok=True)  # so only one model is on disk at a time
         return metrics, measure_live(models, live, folder, test_spec, x, y, index, deadline)

@@ -73,7 +73,7 @@ from edgetrain.models.runtime.metrics.tallies import (
 from edgetrain.models.runtime.norm_statistics import with_statistics_of
 from edgetrain.models.runtime.own_data import Inputs, after_round, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.models.runtime.stored_examples import decode_examples
+from edgetrain.models.runtime.stored_examples import BESIDE, decode_examples
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.rounds.best_round import choose_best_round
@@ -224,7 +224,10 @@ def _record_final_quality(
         return
     if program is not None and evaluated.metrics:
         if run.is_protected and not has_public_test(index):  # it publishes only its metrics
-            assessment = assess_metrics(program.spec, evaluated.metrics, index.test_examples, index.test_row_clients)
+            assessment = assess_metrics(program.spec, evaluated.metrics, index.test_examples)
+            # An interval over sources or with weights would show more about the examples than their number.
+            if index.test_row_clients or read_test_examples(stores, program, run, index)[1].keys() & BESIDE:
+                assessment = assessment.model_copy(update={"intervals": {}})
         elif program.spec.reads_own_data and not has_public_test(index):
             tallies = _collect_client_tallies(sessions, programs, run, index, evaluated.closed, measure)
             assessment = assess_client_tallies(program.spec, tallies)

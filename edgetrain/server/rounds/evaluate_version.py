@@ -15,7 +15,7 @@ from pathlib import Path
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.turnout import describe_missing
-from edgetrain.contracts import Manifest, ReportedRound, RoundRequest, RunRecord, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, Manifest, ReportedRound, RoundRequest, RunRecord, TaskSpec
 from edgetrain.contracts.drift import EvaluationPoint
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric, metric_of
@@ -34,6 +34,7 @@ from edgetrain.models.runtime.frozen import Measured
 from edgetrain.models.runtime.metrics.evaluation import detections_in
 from edgetrain.models.runtime.metrics.tallies import assess_on, metrics_on
 from edgetrain.models.runtime.programs import SelfTrainingProgram
+from edgetrain.models.runtime.stored_examples import Beside, decode_arrays
 from edgetrain.server.rounds.reported_metrics import sum_reports
 from edgetrain.server.rounds.run_thresholds import read_version_threshold
 from edgetrain.server.rounds.shared import RoundStores, list_caveats, read_run_index, read_spec, read_test_set
@@ -141,9 +142,7 @@ def _measure_version(
 def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
     """Measure the version on the stored test set. Return its metrics with an assessment, or a detector's findings."""
     spec = read_spec(stores, run.task, run.program_id)
-    examples = weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
-    x = examples["x"]
-    y = {spec.y[0].name: examples[spec.y[0].name]}
+    x, y = decode_arrays(read_test_set(stores, read_run_index(stores, run).test))
     result = ReportedRound(
         round=EVALUATION_ROUND,
         metrics={},
@@ -162,7 +161,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     # With "export", the task has changed since the version was trained, so the version's own model file is measured.
     # Otherwise its weights, which StartRun has stored as the model of round 0, run in the run's program.
     if run.measured_as is not None and run.measured_as.model == "export":
-        measured = _measure_export(stores, run, spec, x, objects)
+        measured = _measure_export(stores, run, spec, x, y)
         result = result.model_copy(update={"caveats": (*measured.caveats, *result.caveats)})
         metrics = measured.metrics
         assessment = measured.assessment
@@ -186,9 +185,10 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
     # Only a detector has no assessment. Its metrics and findings are computed from its detections.
     # `constant_metrics` are those of a constant box, as a baseline. `min_score` is the version's threshold for a
     # detection.
-    metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
+    metrics = average_precision(detections, objects, spec.labels, y.get(SAMPLE_WEIGHT))
+    metrics |= constant_metrics(objects, spec.labels, y.get(SAMPLE_WEIGHT))
     min_score = read_version_threshold(stores.models, run)
-    findings = findings_in(detections, objects, spec.labels, min_score, clients, owners)
+    findings = findings_in(detections, objects, spec.labels, min_score, clients, owners, y)
     return result.model_copy(update={"metrics": metrics, "findings": findings, "min_score": min_score})
 
 
@@ -198,7 +198,7 @@ def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:
     return read_record(stores.models, key, Manifest)
 
 
-def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Array, y: Array) -> Measured:
+def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Array, y: Beside) -> Measured:
     """Measure the version's `model.tflite`.
 
     Raises `InvalidRunInput` if the stored examples cannot give it its input exactly.

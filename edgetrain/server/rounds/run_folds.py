@@ -19,7 +19,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import ClientData, EvaluatedRound, RunRecord, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, EvaluatedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import AnswerResults, Assessment
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.results import add_caveats
@@ -159,13 +159,19 @@ class _FeatureReader:
         x, y, own_naive = self._read_part(member, group)
         features = [x[::group]]
         labels = [y[name][::group]]
+        weights = [y[SAMPLE_WEIGHT][::group]] if SAMPLE_WEIGHT in y else []
         naive = [own_naive]
         if test is not None:
             test_x, test_y, test_naive = self._read_part(test, 1)
             features.append(test_x)
             labels.append(test_y[name])
             naive.append(test_naive)
-        return FoldClient(x, y, np.concatenate(features), np.concatenate(labels), join_naive_answers(naive))
+            if weights:  # stored test examples may lack them
+                weights.append(test_y.get(SAMPLE_WEIGHT, np.ones((len(test_x), *self._program.spec.steps))))
+        test_weights = np.concatenate(weights) if weights else None
+        return FoldClient(
+            x, y, np.concatenate(features), np.concatenate(labels), join_naive_answers(naive), test_weights
+        )
 
     def _read_part(self, part: ClientData, group: int) -> tuple[Array, dict[str, Array], dict[str, Array]]:
         """Return the features and labels of a sample, and the naive answers for its originals.

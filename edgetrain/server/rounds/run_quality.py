@@ -18,7 +18,7 @@ import numpy.typing as npt
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import rank_evaluations
-from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
+from edgetrain.contracts import SOURCES, ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.quality import ChosenOn, Findings, Quality, Unmeasured
 from edgetrain.contracts.results import RunQuality, add_caveats
 from edgetrain.contracts.rounds import is_remote
@@ -28,6 +28,7 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import findings_in, spread_rows, worst_images
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
 from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.stored_examples import decode_arrays
 from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_thresholds import resolve_threshold
 from edgetrain.server.rounds.shared import (
@@ -105,10 +106,10 @@ class _PublishedDetector:
 
         It takes the rows `part`, or, if `max_images` is given, that many rows spread over the file.
         """
-        tensors = weights.decode_as_views(examples)
-        rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
-        objects = np.array(tensors[self.spec.y[0].name][rows])
-        return detections_in(self.spec, infer_answers(self._program, self._weights, tensors["x"][rows])), objects
+        x, y = decode_arrays(examples)
+        rows = part if max_images is None else spread_rows(len(x), max_images)
+        objects = np.array(y[self.spec.y[0].name][rows])
+        return detections_in(self.spec, infer_answers(self._program, self._weights, x[rows])), objects
 
 
 def _measure_in_cloud(
@@ -130,12 +131,15 @@ def _measure_in_cloud(
     rows = find_reported_rows(stores, model.spec, run, index)
     # A mask would copy all images.
     part = rows.mask if run.divides_test_set else ALL_ROWS
-    detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
+    test_set = read_test_set(stores, index.test)
+    detections_and_truth = model.detect(test_set, part=part)
     # Both have an entry for each test row, or are empty. `clients` numbers the clients if whole clients are the test
     # set, and `owners` names the client that each row comes from.
     clients = () if run.is_protected else rows.clients
     owners = () if run.is_protected else rows.owners
-    test = findings_in(*detections_and_truth, labels, min_score, clients, owners)
+    hidden = (SOURCES,) if run.is_protected else ()
+    beside = {name: values[part] for name, values in decode_arrays(test_set)[1].items() if name not in hidden}
+    test = findings_in(*detections_and_truth, labels, min_score, clients, owners, beside)
     if run.is_protected:
         return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
     # `test` is complete. From here on, `detections_and_truth` only supplies the worst images, which come from the
@@ -143,7 +147,7 @@ def _measure_in_cloud(
     if index.validation is not None:
         detections_and_truth = model.detect(read_verified(stores.data, index.validation.key, index.validation.sha256))
     elif run.divides_test_set:  # the images are shown by their rows in the whole test set
-        detections_and_truth = model.detect(read_test_set(stores, index.test))
+        detections_and_truth = model.detect(test_set)
     trained = _detect_training_sample(sessions, model, run, index, model.last.closed)
     training = None if trained is None else findings_in(*trained, labels, min_score)
     quality = _build_quality(run, model.spec, min_score, chosen_on, test, training)

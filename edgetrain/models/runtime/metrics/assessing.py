@@ -20,7 +20,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
 from edgetrain.common.intervals import compute_wilson_interval, count_effective, estimate_share
 from edgetrain.common.text.names import listed
-from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, TABLE_COLUMNS, Kind, TaskSpec
+from edgetrain.contracts import METRICS, SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResult
 from edgetrain.contracts.columns import has_dates
 from edgetrain.contracts.heads import are_alike
@@ -36,9 +36,9 @@ from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.number_results import assess_numbers, make_timeline
 from edgetrain.models.runtime.metrics.source_intervals import add_source_intervals
-from edgetrain.models.runtime.metrics.task_metrics import answers_of
+from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, answers_of
 from edgetrain.models.runtime.metrics.trades import count_trades
-from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, is_weightless, weigh_answers
+from edgetrain.models.runtime.stored_examples import BESIDE, NOTHING_BESIDE, Beside, is_weightless, weigh_answers
 
 WORST_EXAMPLES: Final = 12
 
@@ -119,7 +119,7 @@ def assess_answers(
         x: the inputs, from which a regression's naive answers are taken.
         beside: the test set's dict of labels, which may have weights and sources.
     """
-    beside = {name: beside[name] for name in (SAMPLE_WEIGHT, SOURCES) if name in beside}
+    beside = {name: beside[name] for name in BESIDE if name in beside}
     if is_weightless(beside):
         return assess_metrics(spec, metrics, 0)
     examples = len(next(iter(beside.values()), clients or labels))
@@ -193,16 +193,18 @@ def _assess_model(
     )
 
 
-def note_unweighted(found: Assessment, spec: TaskSpec) -> Assessment:
-    """Add a caveat if the examples have weights, which the task's own code for some metrics does not get."""
+def note_unweighted(found: Assessment, spec: TaskSpec, metrics: Mapping[str, float]) -> Assessment:
+    """Add a caveat if the examples have weights, which the task's own code for some `metrics` does not get."""
     if spec.trainer is not None:
         names, remedy = spec.evaluated, f"give the trainer's `evaluate` the parameter `{SAMPLE_WEIGHT}`"
     else:
-        own_loss = ("loss",) if spec.loss == "own" else ()
+        # Only the program computes a loss that is not also a metric.
+        own_loss = () if spec.loss in (*METRICS, *LOSS_OF_KIND.values()) else ("loss",)
         names, remedy = () if spec.weighted else (*own_loss, *spec.own_metrics), "set `weighted = True` in the task"
-    if not (found.is_weighted and names):
+    unweighted = [name for name in names if name in metrics]
+    if not (found.is_weighted and unweighted):
         return found
-    return add_caveats(found, [f"The sample weights may not count in {listed(names)}: {remedy}."])
+    return add_caveats(found, [f"The sample weights do not count in {listed(unweighted)}: {remedy}."])
 
 
 def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> Assessment:

@@ -17,6 +17,7 @@ import numpy as np
 from edgetrain.common.array_types import Array, Int64
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
+from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.results import add_caveats
 from edgetrain.contracts.single_examples import drop_examples
@@ -24,6 +25,7 @@ from edgetrain.federated.learners.base import Model, Step
 from edgetrain.models.runtime.learners import load_learner, sum_examples
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.naive_answers import join_naive_answers, score_naive_answers
+from edgetrain.models.runtime.stored_examples import name_beside
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 FOLDS: Final = 5
@@ -42,6 +44,8 @@ class FoldClient(NamedTuple):
     test_labels: Array
     #: A regression's naive answers for `test_x`, by name.
     naive: Mapping[str, Array] = {}
+    #: The sample weights of `test_x`, if the examples have any.
+    test_weights: Array | None = None
 
 
 def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> AnswerResults | None:
@@ -67,7 +71,8 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     learner.is_exact = False
     labels: list[Array] = []
     answers: list[Array] = []
-    # For each tested example, the position of its client, so that the intervals are computed over clients.
+    weights: list[Array] = []
+    # For each tested example, the position of its client, which is its source.
     owners: list[int] = []
     naive: list[dict[str, Array]] = []
     hashes = [_hash_features(one.x) for one in clients]
@@ -86,14 +91,20 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
             labels.append(client.test_labels[rows])
             answers.append(head.infer(layer, client.test_x)[rows])
             naive.append({name: one[rows] for name, one in client.naive.items()})
+            weights += [] if client.test_weights is None else [client.test_weights[rows]]
             owners += [number] * len(rows)
     if len({*owners}) <= 1:
         return None
     # The empty mapping means that no metrics were measured beforehand. `spec.score` is the metric by which the task's
     # models are compared.
-    assessment = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
+    beside = name_beside(np.concatenate(weights) if weights else None)
+    assessment = assess_answers(
+        spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners, beside=beside
+    )
     metric = spec.score
-    naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
+    naive_errors = score_naive_answers(
+        spec, metric, join_naive_answers(naive), np.concatenate(labels), beside.get(SAMPLE_WEIGHT)
+    )
     # `drop_examples` clears the fields that show single examples.
     assessment = drop_examples(assessment.model_copy(update={"metric": metric, "naive": naive_errors}))
     if untested := {spec.labels[label] for label in every_class} - assessment.list_tested_classes():

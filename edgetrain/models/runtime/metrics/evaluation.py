@@ -42,7 +42,13 @@ from edgetrain.models.runtime.metrics.number_metrics import average_rows
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, is_weightless, weigh_answers
+from edgetrain.models.runtime.stored_examples import (
+    NOTHING_BESIDE,
+    Beside,
+    is_weightless,
+    require_weight,
+    weigh_answers,
+)
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: Returns a task's own metrics for labels, answers, and the weight of each, which is 0 or false for padding.
@@ -89,10 +95,9 @@ def evaluate(
         ModelDiverged: the loss is not finite.
         TaskInvalid: a trainer's `evaluate` or `predict` fails. Of its metrics, those that are not finite are left out.
     """
-    if is_weightless(y):
-        if only_defined:
-            return {}
-        raise DataInvalid(f"all {len(x)} test examples have the {SAMPLE_WEIGHT} 0: expected some that count")
+    if only_defined and is_weightless(y):
+        return {}
+    require_weight(y)
     if isinstance(program, SelfTrainingProgram):
         return _evaluate_trainer(program, weights, x, y, only_defined=only_defined)
     result = tested(program, weights, x, y)

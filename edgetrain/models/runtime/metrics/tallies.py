@@ -415,7 +415,7 @@ def assess_on(
             program.spec, metrics, found.labels, found.answers, found.counted, clients, owners, as_array(x), y
         )
     is_weighed = isinstance(program, SelfTrainingProgram) and assessment.is_weighted and program.evaluates_weights()
-    return assessment if is_weighed else note_unweighted(assessment, program.spec)
+    return assessment if is_weighed else note_unweighted(assessment, program.spec, metrics)
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:
