@@ -14,7 +14,8 @@ Other terms:
 - A `Sorted` is a file with its client, its class (`label`) and its `split`. The split is set only if the data come with
   their own folders or lists for training and testing.
 - Without such a test split, the *hold-out* gives the `share` of files that test. A file's *draw* is a number from 0 to
-  1 that follows from its content, and a new file tests if that is below the share. `Sides` applies this rule.
+  1 that follows from its content, and a new file tests if that is below the share. If the files have sources, these
+  are divided instead (`holdout/recordings.py`).
 - A file is *cut* into examples by the task's *input settings*, such as the length of a sound's clips. An example's
   *key* is a hash of its numbers, under which `earlier_sides` has its side in the task's earlier imports.
 - `has_owners` is False if the files name no clients, so that Edgetrain has made some up. `options.owner` is set if a
@@ -40,6 +41,7 @@ from edgetrain.datasets.growth import Growth, compare_labels
 from edgetrain.datasets.holdout.file_names import describe_names
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.recordings import Recordings
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, own_test_set
@@ -52,7 +54,7 @@ from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind, find_settings
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.example_identity import Mask, draw_by_content, hash_contents, hash_rows
+from edgetrain.tasks.example_identity import Mask, hash_contents, hash_rows
 
 #: A client's examples are in memory up to this many times while they are joined and stored.
 COPIES: Final = 3
@@ -61,11 +63,13 @@ COPIES: Final = 3
 class ClassFolders(RecordingSource):
     """Files whose paths or a table give their classes. Each gives any number of examples, and is held out as a whole.
 
-    A subclass sets `kind` and `files`, and may override `encode_file` and `hash_file`.
+    A subclass sets `kind` and `files`, and may override `encode_file`, `add_copies` and `measure_file`.
     """
 
     #: The endings of the files, and what messages call them (`noun`).
     files: ClassVar[ClassFiles]
+    #: How many of the examples just before one share a part of the file with it.
+    overlap = 0
 
     def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
         """Find the client and the class of each file in `folder` with `find_layout`, whose errors are passed on.
@@ -109,20 +113,22 @@ class ClassFolders(RecordingSource):
             raise own_test_set()
         self._hold_out = replace(options.hold_out, clients=len(self._by_client))
 
-    def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:  # noqa: ARG002 (for subclasses)
-        """Return a file's examples [n, ...], as a prediction encodes them.
-
-        With `is_training`, a subclass may add altered copies (augmentation). `remarks` receives the decoder's messages.
-        """
+    def encode_file(self, path: Path, remarks: Remarks) -> Array:
+        """Return a file's examples [n, ...], as a prediction encodes them. `remarks` gets the decoder's messages."""
         batches = [*self._cut_file(path, find_settings(self._task))]
         for note in (note for batch in batches for note in (*batch.notes, *batch.faults)):
             remarks.add(note, path.name)
         # The empty array gives the result its shape if the file has no examples.
         return np.concatenate([np.empty((0, *self._task.x.shape), np.float32), *(batch.x for batch in batches)])
 
-    def hash_file(self, path: Path) -> bytes:
-        """Return the digest by which a file's side is drawn. It is the same in another lossless format."""
-        return hashlib.sha256(self.encode_file(path, Remarks(), is_training=False).tobytes()).digest()
+    def add_copies(self, x: Array, remarks: Remarks) -> Array:  # noqa: ARG002 (for subclasses)
+        """Return training examples. A subclass may put equally many altered copies after each (augmentation)."""
+        return x
+
+    def measure_file(self, path: Path) -> tuple[bytes, int]:
+        """Return a digest of a file that is the same in another lossless format, and about its number of examples."""
+        x = self.encode_file(path, Remarks())
+        return hashlib.sha256(x.tobytes()).digest(), len(x)
 
     def _cut_file(self, path: Path, settings: InputSettings | None) -> Iterator[ExampleBatch]:
         """Yield a file's examples in batches, as the task's kind of input encodes them with these settings."""
@@ -172,18 +178,23 @@ class ClassFolders(RecordingSource):
         # Made-up clients are treated as one pool, so that no side depends on how the files were spread.
         if not self.has_owners:
             sides.pooled = sum(map(len, self._by_client.values()))
+        ordered = [file for _, files in sorted(self._by_client.items()) for file in files]
+        measures = [self.measure_file(file.path) for file in ordered]
+        found = Recordings(ordered, self._number_classes(ordered), measures, self._hold_out, has_owners=self.has_owners)
+        if self._finds_sources:
+            found.find_sources()
+        end = 0
         for client, files in sorted(self._by_client.items()):
-            y = self._number_classes(files)
-            tested = self._choose_test(sides, client, files)
-            # The training part (False) comes before the test part (True). A side without files gives no part.
-            for held_out in np.unique(tested).tolist():
-                rows = np.flatnonzero(tested == held_out)
-                part = self._read_part(client, [files[row] for row in rows], y[rows], seen, held_out=held_out)
+            rows = np.arange(end, end := end + len(files))
+            tested = self._choose_test(sides, client, rows, found)
+            # The training part comes first. A file that is cut gives its start to that, and its end to the test part.
+            for held_out, chosen in ((False, ~tested | found.is_cut[rows]), (True, tested)):
+                part = self._read_part(client, found, rows[chosen], tested[chosen], seen, held_out=held_out)
                 if part is not None:
                     yield part
         # True if there were other settings, and files were recognised under every one of them.
         self.has_traced_sides = bool(self._earlier) and not self._untraced
-        self.notes = [*self._left_out, *seen.sentences(), *sides.describe_copies()]
+        self.notes = [*self._left_out, *seen.sentences(), *sides.describe_copies(), *found.describe(self.files.noun)]
 
     def _number_classes(self, files: list[Sorted]) -> Array:
         """Return the number of each file's class, or raise `DataFileInvalid` if the task lacks one."""
@@ -195,37 +206,35 @@ class ClassFolders(RecordingSource):
                 raise DataFileInvalid(f"{where}: {classes.refusal(file.label)}")
         return np.array([classes.number_of(file.label) for file in files], np.int32)
 
-    def _choose_test(self, sides: Sides, client: str, files: list[Sorted]) -> Mask:
-        """Return for each of a client's files whether it is held out for testing.
+    def _choose_test(self, sides: Sides, client: str, rows: Array, found: Recordings) -> Mask:
+        """Return for each of a client's files whether it is held out for testing, or its end if it is cut.
 
         A file keeps the side that it had in an earlier import, even if that import had other input settings.
         """
         hold_out = self._hold_out
-        if self._has_test or not hold_out.share:
-            return np.array([file.split is Split.TEST for file in files])
+        if not found.is_drawn:
+            return np.asarray(found.is_test[rows])
         # In a task for private runs, one client's sides must not depend on another's data. So only the client's own
         # earlier examples are looked up.
         is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart and self.has_owners
-        contents = [self.hash_file(file.path) for file in files]
-        # Only imports and simulations see the other clients and the earlier data. Elsewhere, only these files decide.
-        if not isinstance(hold_out, ImportHoldOut):
-            return hold_out.mark_by_content(client, len(files), contents)
-        draws = draw_by_content(contents, hold_out.seed)
-        earlier = np.full(len(files), UNKNOWN)
+        earlier = np.full(len(rows), UNKNOWN)
         # Earlier imports remember examples, not files. So a file is cut again with each of their settings.
         all_settings = (find_settings(self._task), *self._earlier) if len(self.earlier_sides) else ()
         for settings in all_settings:
-            file_sides = [self._find_side(file.path, settings, client if is_apart else None) for file in files]
+            file_sides = [
+                self._find_side(found.files[row].path, settings, client if is_apart else None, at_end=found.is_cut[row])
+                for row in rows.tolist()
+            ]
             # The sides are ordered training, validation, test, unknown. So a known side wins, and training wins over
             # test.
             earlier = np.minimum(earlier, file_sides)
             # At least one file was recognised with these settings.
             if min(file_sides) != UNKNOWN and settings in self._untraced:
                 self._untraced.remove(settings)
-        return sides.choose(hold_out, client, hash_contents(contents), draws, earlier)
+        return found.choose_test(sides, client, rows, earlier)
 
-    def _find_side(self, path: Path, settings: InputSettings | None, owner: str | None) -> int:
-        """Return the side that a file had when it was cut with these settings, even if it has grown since.
+    def _find_side(self, path: Path, settings: InputSettings | None, owner: str | None, *, at_end: bool) -> int:
+        """Return the side that a file, or its end, had when it was cut with these settings, even if it has grown since.
 
         The result is `UNKNOWN` if none of its examples is known. With an `owner`, only that client's earlier examples
         count.
@@ -242,21 +251,25 @@ class ClassFolders(RecordingSource):
                     constant.append(key)
         sides = self.earlier_sides.find(np.array(varying or constant, np.uint64), owner=owner)["side"]
         known = sides[sides != UNKNOWN]
-        # The middle one of the file's known examples decides.
-        return int(known[len(known) // 2]) if len(known) else UNKNOWN
+        return int(known[-1 if at_end else len(known) // 2]) if len(known) else UNKNOWN
 
     def _read_part(
-        self, client: str, files: list[Sorted], y: Array, seen: Remarks, *, held_out: bool
+        self, client: str, found: Recordings, rows: Array, tested: Mask, seen: Remarks, *, held_out: bool
     ) -> ClientPart | None:
-        """Return the examples of these files, whose classes are `y`; None if they have none."""
+        """Return one side's examples of the files at these `rows`, or None if they have none."""
+        files = [found.files[row] for row in rows.tolist()]
         where = f"the {self.files.noun} of {client or 'the test split'}"
         # `trains` is False if the files are only measured. All files of one of the `test_clients` become test examples.
         is_training = self._options.trains and not held_out and client not in self.test_clients
         examples = list[Array]()
         size = 0
         room = usable_memory() // COPIES
-        for file in files:
-            examples.append(self.encode_file(file.path, seen, is_training=is_training))
+        sources = list[Array]()
+        for file, row, is_tested in zip(files, rows.tolist(), tested.tolist(), strict=True):
+            x = self.encode_file(file.path, Remarks() if held_out and found.is_cut[row] else seen)
+            x, keys = found.select_side(row, x, self.overlap, is_tested=is_tested, held_out=held_out)
+            examples.append(self.add_copies(x, seen) if is_training and len(x) else x)
+            sources.append(np.repeat(keys, len(examples[-1]) // max(len(x), 1)))
             size += examples[-1].nbytes
             if size > room:
                 raise DataFileInvalid(
@@ -274,9 +287,12 @@ class ClassFolders(RecordingSource):
             origins = [(file.origin, count) for file, count in zip(files, counts, strict=True)]
             self.origins = {**self.origins, "test" if held_out else "train": origins}
             persons = np.repeat(hash_contents(x.tobytes() for x in examples).view(np.int64), counts)
-        x, labels = checked_examples(self._task, where, np.concatenate(examples), np.repeat(y, counts))
+        x, labels = checked_examples(
+            self._task, where, np.concatenate(examples), np.repeat(found.classes[rows], counts)
+        )
         paths = np.repeat(np.array([file.path for file in files], object), counts)
-        return ClientPart(client, held_out, x, labels, persons=persons, files=paths)
+        keys = np.concatenate(sources) if found.has_sources else None
+        return ClientPart(client, held_out, x, labels, persons=persons, files=paths, sources=keys)
 
 
 def _describe_file(file: Sorted) -> list[str]:

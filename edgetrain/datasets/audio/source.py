@@ -86,20 +86,23 @@ class SoundFolders(ClassFolders):
                     "leave it out, or change `input_kind` in the task's file"
                 )
         super().__init__(task, folder, options)
+        self.overlap = (self._settings.window - 1) // self._settings.hop
 
-    def hash_file(self, path: Path) -> bytes:
-        """Return the digest of a file's samples, which decides whether it is in the training or the test set.
+    def measure_file(self, path: Path) -> tuple[bytes, int]:
+        """Return the digest of a file's samples, which decides its side, and about its number of windows.
 
-        It does not depend on the window or the hop, so changing these moves no file, also at a site or on a device.
+        The digest does not depend on the window or the hop, so changing these moves no file.
         """
         digest = hashlib.sha256()
+        samples = 0.0
         with path.open("rb") as file:
             for block in decode_file(file, str(path)):
                 digest.update(block.samples.tobytes())
-        return digest.digest()
+                samples += len(block.samples) * RATE / block.rate
+        return digest.digest(), 1 + max(0, round(samples) - self._settings.window) // self._settings.hop
 
-    def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:
-        """Return a file's examples, [examples, window], with their copies if the file is for training.
+    def encode_file(self, path: Path, remarks: Remarks) -> Array:
+        """Return a file's examples, [examples, window].
 
         `remarks` collects notes for the user.
 
@@ -122,13 +125,18 @@ class SoundFolders(ClassFolders):
             remarks.add(
                 "Long recordings, in which every window gets the file's class", f"{path.parent.name}/{path.name}"
             )
-        if not is_training or not settings.copies:
-            return np.stack(examples)
+        return np.stack(examples)
+
+    def add_copies(self, x: Array, remarks: Remarks) -> Array:
+        """Return training examples, each followed by its shifted and noisy copies."""
+        copies = self._settings.copies
+        if not copies:
+            return x
         remarks.state(
-            f"The numbers of training examples include shifted, noisy copies, {settings.copies} for each original. "
+            f"The numbers of training examples include shifted, noisy copies, {copies} for each original. "
             "Test sets have none"
         )
-        return add_copies(np.stack(examples), settings.copies)
+        return add_copies(x, copies)
 
 
 def open_source(task: Task, folder: Folder) -> SoundFolders:

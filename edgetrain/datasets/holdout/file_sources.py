@@ -20,7 +20,14 @@ from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.similar_images import pair_similar
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
-from edgetrain.datasets.holdout.stretches import choose_later, find_dominant, find_long, name_stretches
+from edgetrain.datasets.holdout.stretches import (
+    choose_later,
+    find_dominant,
+    find_first_places,
+    find_long,
+    name_stretches,
+    split_rows,
+)
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.notes import Note
 from edgetrain.tasks.example_identity import Keys, Mask
@@ -96,14 +103,16 @@ class FileSources:
         new = np.count_nonzero(~np.isin(held_out, self.keys[trains]))
         return bool(new < min(ENOUGH_SOURCES, max(len(held_out) / 2, min(3, len(held_out)))))
 
-    def describe(self, what_stays: str, *, is_divided: bool, is_redrawn: bool = False) -> Note:
+    def describe(self, what_stays: str, hold_out: HoldOut, *, has_test: bool, is_redrawn: bool) -> Note:
         """Return the line that says what was done.
 
         Args:
             what_stays: the files that stay together, such as "Images of one clip".
-            is_divided: whether Edgetrain has chosen test files.
-            is_redrawn: whether it has done so although the data have their own.
+            hold_out: the settings of the test set.
+            has_test: whether the data have their own test files.
+            is_redrawn: whether Edgetrain has drawn further ones.
         """
+        is_divided = bool(hold_out.share) and not hold_out.last and (is_redrawn or not has_test)
         count = f"{len(np.unique(self.keys)):,} sources"
         said = f"{what_stays} stay together: {count}" if is_divided else f"{what_stays} count as one: {count}"
         if self.is_long.all() and is_divided:
@@ -112,7 +121,7 @@ class FileSources:
             )
         elif self.is_long.any() and is_divided:
             said += ", and long clips are tested on their later frames"
-        if is_redrawn:
+        if is_redrawn and is_divided:
             said += ". Too few of the test split's sources are new, so others are held out from the training split"
         return note_sources(said, option("sources", NO_SOURCES))
 
@@ -122,7 +131,7 @@ def find_file_sources(files: Files, hold_out: HoldOut) -> FileSources:
     count = len(files.named)
     is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart
     found = FileSources(np.empty(count, np.int64), *np.zeros((3, count), np.bool_))
-    for rows in _split_rows(files.clients) if is_apart else [np.arange(count)]:
+    for rows in split_rows(files.clients) if is_apart else [np.arange(count)]:
         # In the order of their contents, the result does not depend on that of the files.
         ordered = rows[np.argsort(files.contents[rows], kind="stable")]
         share = hold_out.choose_share(len(rows)) if isinstance(hold_out, ImportHoldOut) else hold_out.share
@@ -160,14 +169,14 @@ def _find_together(files: Files, share: float) -> FileSources:
         is_long = find_long(groups, files.classes) & ~is_stated
         # A camera that is a client has to train.
         is_long |= find_dominant(groups, files.clients) & (files.clients != "") & (series == "")
-        for rows in _split_rows(groups, is_long):
+        for rows in split_rows(groups, is_long):
             order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=is_frame[rows].all())
             if order is None:
                 # These are different photographs of one background.
                 groups[rows], is_long[rows] = named[rows], False
             else:
                 # A frame's altered copies follow it.
-                order = order[_first_places(photographs[order])]
+                order = order[find_first_places(photographs[order])]
                 later = choose_later(files.classes[order], share)
                 is_later[order] = later
                 stretches[order] = name_stretches(files.contents[order], files.classes[order], later)
@@ -189,7 +198,7 @@ def _pair_views(files: Files, photographs: Array, named: Array, ranks: Array) ->
     thumbnails = files.thumbnails[rows]
     folders = np.array(["/".join(files.named[row][1:4]) for row in rows.tolist()])
     similar, is_sure = pair_similar(thumbnails, files.classes[rows])
-    consecutive = [pair_consecutive(thumbnails, some[np.argsort(ranks[rows[some]])]) for some in _split_rows(folders)]
+    consecutive = [pair_consecutive(thumbnails, some[np.argsort(ranks[rows[some]])]) for some in split_rows(folders)]
     sure = rows[np.concatenate([similar[is_sure], *consecutive])]
     before, after = (len(np.unique(grouping)) for grouping in (named, _link(named, sure)))
     # Once it is certain that the data have frames or altered copies, a missed link does more harm than a false one.
@@ -205,17 +214,6 @@ def _name_groups(groups: Array, contents: Keys, namings: Sequence[Naming]) -> So
     order = np.lexsort((keys, [not name for name in names], [not naming.series for naming in namings], groups))
     distinct, firsts = np.unique(groups[order], return_index=True)
     return np.asarray(keys[order[firsts]][np.searchsorted(distinct, groups)])
-
-
-def _first_places(values: Array) -> Array:
-    return np.sort(np.unique(values, return_index=True)[1])
-
-
-def _split_rows(values: Array, wanted: Mask | None = None) -> list[Array]:
-    """Return the positions of each distinct value, among all or among the `wanted` ones."""
-    rows = np.arange(len(values)) if wanted is None else np.flatnonzero(wanted)
-    rows = rows[np.argsort(values[rows], kind="stable")]
-    return np.split(rows, _first_places(values[rows])[1:]) if len(rows) else []
 
 
 def _pair_equal(values: Array, wanted: Mask | None = None) -> Array:

@@ -183,7 +183,8 @@ class ImageGroups:
         # With the number of all images, no side depends on how the images are divided among the clients.
         sides.pooled = None if self.is_apart else len(self.keys)
         if not isinstance(hold_out, ImportHoldOut):
-            files = (self._owned[row].read() for row in self._deciding[rows].tolist())
+            deciding = self._deciding[rows] if self._owned[0].named else rows
+            files = (self._owned[row].read() for row in deciding.tolist())
             tested = hold_out.mark_by_content(client, len(rows), files)
             if not hold_out.last:
                 tested = np.where(earlier == UNKNOWN, tested, earlier == TEST)
@@ -230,11 +231,8 @@ class ImageGroups:
     def describe(self) -> tuple[list[str], list[str]]:
         """Return the notes and the caveats: about the sources, or about test images that copy training images."""
         if self._sources is not None:
-            has_test = (self._own_sides == TEST).any()
-            is_divided = bool(self._hold_out.share) and not self._hold_out.last and (self.is_redrawn or not has_test)
-            return [
-                self._sources.describe(TOGETHER, is_divided=is_divided, is_redrawn=self.is_redrawn and is_divided)
-            ], []
+            has_test = bool((self._own_sides == TEST).any())
+            return [self._sources.describe(TOGETHER, self._hold_out, has_test=has_test, is_redrawn=self.is_redrawn)], []
         if not isinstance(self._hold_out, ImportHoldOut):
             return [], []
         tested, trained = (self._originals[self._sides == side] for side in (TEST, TRAINING))

@@ -72,4 +72,21 @@ def name_stretches(keys: Array, classes: Array, tested: Mask) -> Sources:
     _, firsts, places = np.unique(
         2 * (find_run_starts(classes) // length) + tested, return_index=True, return_inverse=True
     )
-    return np.asarray(name_sources(f"stretch from {key}" for key in keys[firsts].tolist())[places])
+    return np.asarray(name_starts(keys[firsts])[places])
+
+
+def name_starts(keys: Array) -> Sources:
+    """Return the keys of the stretches that begin with examples that have these keys."""
+    return name_sources(f"stretch from {key}" for key in keys.tolist())
+
+
+def find_first_places(values: Array) -> Array:
+    """Return the position at which each distinct value first occurs, in rising order."""
+    return np.sort(np.unique(values, return_index=True)[1])
+
+
+def split_rows(values: Array, wanted: Mask | None = None) -> list[Array]:
+    """Return the positions of each distinct value, among all or among the `wanted` ones."""
+    rows = np.arange(len(values)) if wanted is None else np.flatnonzero(wanted)
+    rows = rows[np.argsort(values[rows], kind="stable")]
+    return np.split(rows, find_first_places(values[rows])[1:]) if len(rows) else []

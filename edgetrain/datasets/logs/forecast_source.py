@@ -195,7 +195,7 @@ class ForecastSource(LogSource):
         x: JoinedRows,
         persons: Array | None,  # noqa: ARG002
         remarks: Remarks,  # noqa: ARG002
-    ) -> tuple[Array, Array]:
+    ) -> tuple[Array, Array, Array | None]:
         """Return two masks over a client's windows: those that train, and the latest ones, which test.
 
         A window is in neither if its label reaches into the test period. Nor does it train if a running total is reset
@@ -212,7 +212,7 @@ class ForecastSource(LogSource):
             labels = np.concatenate([one.y for one in batches])[:, 0]
             # A label below the window's last reading of the total, which is channel 0, means a reset in between.
             trained &= labels >= np.array([window[-1, 0] for window in x])
-        return trained, tested
+        return trained, tested, None
 
 
 def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log]:

@@ -36,6 +36,8 @@ from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.client_parts import repeat_files, take_rows
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import NO_SOURCES, name_sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.labels.choosing import advise_label_places
@@ -50,6 +52,7 @@ from edgetrain.datasets.logs.labelled import (
     find_overlapping,
     share_labels,
 )
+from edgetrain.datasets.logs.window_sides import ClientWindows, WindowSides, find_id_column, name_given_sides
 from edgetrain.datasets.owners import client_id, client_ids, divide_rows
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, checked_examples
@@ -90,6 +93,7 @@ class WindowBatch(NamedTuple):
         overlaps: For labelled logs: how many of the windows just before each share rows with it.
         sides: For labelled logs: the side that each window's rows had with earlier input settings, or UNKNOWN.
         is_test: Whether the log is in the data's own test set.
+        recordings: For labelled logs: the key of each window's log, or of its value in a column of ids.
         times: For forecasts: the second at which each window ends.
     """
 
@@ -101,6 +105,7 @@ class WindowBatch(NamedTuple):
     overlaps: Array = np.empty(0)
     sides: Array = np.empty(0)
     is_test: bool = False
+    recordings: Array = np.empty(0)
     times: Array = np.empty(0)
 
 
@@ -148,6 +153,8 @@ class LogSource(RecordingSource):
         self.has_owners = options.clients is None
         #: The columns that divide the log that was read last.
         self._series_columns: list[str] = []
+        #: The column of ids that the logs have, if any.
+        self._id_column: str | None = None
         #: The windows that `_collect_classes` has cut, so that `__iter__` need not cut them again.
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
         if settings.is_forecast:
@@ -220,6 +227,7 @@ class LogSource(RecordingSource):
         self._kept = None
         is_by_file = options.client_column is None and options.clients is None
         comparison = LogComparison(self._task, self._form)
+        self._window_sides = WindowSides(Sides(self.earlier_sides), self._hold_out)
         # If files are clients, a client is complete when the next one begins. Otherwise any file may have more of its
         # windows, and the constant key makes one group of all batches.
         for _, together in groupby(batches, lambda one: is_by_file and one.client):
@@ -232,7 +240,7 @@ class LogSource(RecordingSource):
                 if self.has_owners and options.owner is None and not self._settings.is_forecast:
                     comparison.add(ids[name], [(one.file, one.x) for one in by_name[name]])
                 yield from self._make_parts(ids[name], by_name.pop(name), remarks)
-        self.notes = [*comparison.list_sentences(), *remarks.sentences()]
+        self.notes = [*comparison.list_sentences(), *remarks.sentences(), *self._window_sides.describe(self._id_column)]
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
         """Yield the windows of all logs, and add what was skipped or irregular to the remarks.
@@ -275,6 +283,7 @@ class LogSource(RecordingSource):
                     counts[WITHOUT_LABEL] += unlabelled
                     row_counts.unlabelled += unlabelled
                 row_counts.add(int((~np.isnan(labels).any(1)).sum()), skipped, is_test=self._tables.is_last_a_test)
+                recordings = self._find_recordings(f"{name}/{table.name}/{series}", log, learned)[rows]
                 self._note_unused(log, parser, learned)
                 row_sides, copies = self._trace_rows(name, log, labels, has_clock=bool(parser.find_clock_columns(log)))
                 earlier_copies = counts[COPIES]
@@ -300,6 +309,7 @@ class LogSource(RecordingSource):
                         overlaps,
                         earlier_sides,
                         self._tables.is_last_a_test,
+                        recordings[np.minimum(spans.sum(axis=1) // 2, len(rows) - 1)],
                     )
                 no_window_message = no_window_message or explain_no_window(
                     log.where, settings, seconds, counts, WITH_ONE_LABEL
@@ -317,12 +327,21 @@ class LogSource(RecordingSource):
         if no_window_message and not total and not row_counts.other:
             raise DataFileInvalid(no_window_message)
 
+    def _find_recordings(self, name: str, log: Table, learned: Iterable[int]) -> Array:
+        """Return the key of each row's recording: of its id, or else of the log's `name`."""
+        options = self._tables.options
+        others = (*self._settings.list_columns(), *filter(None, [options.client_column]))
+        column = find_id_column(
+            log, options.person_column or self._hold_out.sources, {*learned, *map(log.find, others)}
+        )
+        self._id_column = column or self._id_column
+        return np.repeat(name_sources([name]), len(log)) if column is None else person_keys(log, column)
+
     def _note_unused(self, log: Table, parser: RowParser, learned: Iterable[int]) -> None:
         """Note the columns of a log that have no role. `learned` are the positions of its labels."""
         options = self._tables.options
-        named = filter(
-            None, (*self._settings.list_columns(), *self._series_columns, options.client_column, options.person_column)
-        )
+        roles = (*self._series_columns, options.client_column, options.person_column, self._id_column)
+        named = filter(None, (*self._settings.list_columns(), *roles))
         note_unused(log, [*learned, *parser.find_clock_columns(log), *map(log.find, named)])
 
     @staticmethod
@@ -458,7 +477,7 @@ class LogSource(RecordingSource):
         y = np.concatenate([one.y for one in batches])
         files = repeat_files([(one.file, len(one.x)) for one in batches])
         persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)
-        trained, tested = self._choose_sides(client, batches, x, persons, remarks)
+        trained, tested, sources = self._choose_sides(client, batches, x, persons, remarks)
         shares = {client: np.arange(len(y))}
         if options.clients is not None:
             shares = divide_rows(y, options.clients, options.alpha, replace(self._hold_out, last=False))
@@ -472,47 +491,56 @@ class LogSource(RecordingSource):
                         y[chosen],
                         persons=take_rows(persons, chosen),
                         files=files[chosen],
+                        sources=take_rows(sources, chosen),
                     )
 
     def _choose_sides(
         self, client: str, batches: list[WindowBatch], x: JoinedRows, persons: Array | None, remarks: Remarks
-    ) -> tuple[Array, Array]:
-        """Return which of a client's windows train, and which test."""
+    ) -> tuple[Array, Array, Array | None]:
+        """Return which of a client's windows train, which test, and their sources."""
         y = np.concatenate([one.y for one in batches])
-        overlaps = np.concatenate([one.overlaps for one in batches])
-        sides = np.concatenate([one.sides for one in batches])
+        keys = hash_rows(x)
+        known = self.earlier_sides.find(keys, owner=self._choose_owner(client))["side"]
+        windows = ClientWindows(
+            keys,
+            np.concatenate([one.recordings for one in batches]),
+            y if self._has_classes else np.zeros(len(y), np.int64),
+            np.concatenate([one.overlaps for one in batches]),
+            # The windows' rows may have had sides with other settings.
+            np.minimum(known, np.concatenate([one.sides for one in batches])),
+        )
+        hold_out = self._hold_out
         if self._tables.has_test:
             tested = np.repeat([one.is_test for one in batches], [len(one.x) for one in batches])
+            sources = name_given_sides(windows, tested)
+        elif hold_out.last or not hold_out.share or persons is not None:
+            tested = hold_out.mark_tests(client, x, persons)
+            sources = name_given_sides(windows, tested)
         else:
-            tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
-        trained = ~find_overlapping(tested, overlaps)
+            tested, sources = self._choose_tested(client, x, windows)
+        trained = ~find_overlapping(tested, windows.overlaps)
         if lost := int((~trained & ~tested).sum()):
             remarks.add(BESIDE_TEST, client, lost)
-        return trained, tested
+        return trained, tested, persons if persons is not None or hold_out.sources == NO_SOURCES else sources
 
-    def _choose_tested(
-        self, client: str, x: JoinedRows, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
-    ) -> Array:
-        """Return which of a client's windows are test windows.
-
-        `sides` are those that their rows had with other settings.
-        """
+    def _choose_tested(self, client: str, x: JoinedRows, windows: ClientWindows) -> tuple[Array, Array]:
+        """Return which of a client's windows are test windows, and their sources."""
         hold_out = self._hold_out
-        if hold_out.last or not hold_out.share or persons is not None:
-            return hold_out.mark_tests(client, x, persons)
-        if not isinstance(hold_out, ImportHoldOut):  # an owner keeps no record of earlier sides
-            # Each window follows the draw of its block's first one, so that few windows are lost next to test windows.
-            return hold_out.mark_tests(client, x)[find_block_starts(overlaps)]
-        known = self.earlier_sides.find(hash_rows(x), owner=self._choose_owner(client))["side"]
-        # The share depends on the size of all data, which is estimated from this client's.
-        share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
-        classes = y if self._has_classes else np.zeros(len(y))
+        share = hold_out.share
         # The fraction of each class's windows at which its test windows end. With 1, the last ones test.
         end = 1.0
-        if self._settings.label_at == "end" and self.has_owners and self._clients >= MIN_CLIENTS:
-            # If every machine's last windows tested, the model would never learn what precedes a failure.
-            end = ClientChoice(seed=hold_out.seed).draw(client)
-        return choose_last(classes, overlaps, share, np.minimum(known, sides), end)
+        if isinstance(hold_out, ImportHoldOut):
+            # The share depends on the size of all data, which is estimated from this client's.
+            share = hold_out.choose_share(len(x) * (self._clients if self.has_owners else 1))
+            if self._settings.label_at == "end" and self.has_owners and self._clients >= MIN_CLIENTS:
+                # If every machine's last windows tested, the model would never learn what precedes a failure.
+                end = ClientChoice(seed=hold_out.seed).draw(client)
+        if hold_out.sources != NO_SOURCES:
+            return self._window_sides.divide(client, windows, share, end, self._choose_owner(client))
+        if isinstance(hold_out, ImportHoldOut):
+            return choose_last(windows.classes, windows.overlaps, share, windows.earlier, end), windows.recordings
+        # Each window follows the draw of its block's first one, so that few windows are lost next to test windows.
+        return hold_out.mark_tests(client, x)[find_block_starts(windows.overlaps)], windows.recordings
 
 
 def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:
