@@ -212,7 +212,8 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     # Images from feedback have a reserved camera, which is their client here.
     clients = [part.client for part in parts for _ in part.y]
     corrected = tuple(number for number, client in enumerate(clients) if client == keys.FEEDBACK_CAMERA)
-    return Channel(x, y, collection.labels, corrected)
+    sources = _join_optional(folder.name, SOURCES, [part.sources for part in parts])
+    return Channel(x, y, collection.labels, corrected, sources=sources)
 
 
 def _read_examples_file(path: Path, task: Task) -> Channel:

@@ -30,9 +30,11 @@ from edgetrain.models.detection.scoring import average_precision, precision_by_c
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.models.runtime.metrics.answer_rows import find_sources
 from edgetrain.models.runtime.metrics.assessing import assess_answers, note_unweighted
 from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
+from edgetrain.models.runtime.metrics.paired import SourcedAnswers
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, require_weight, weigh_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -55,6 +57,8 @@ class Measured:
     assessment: Assessment | None = None
     #: Sentences on how a version was measured on examples of another one. Callers add them.
     caveats: tuple[str, ...] = ()
+    #: For a paired comparison, if the examples have sources and one answer each.
+    sourced: SourcedAnswers | None = None
 
 
 def measure(
@@ -207,7 +211,15 @@ def measure_answers(
         metrics = {"loss": loss, **metrics}
     by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds, weights)
     assessment = assess_answers(spec, metrics, y, answers, counted, clients, owners, x, beside)
-    return Measured(metrics, by_class, assessment=note_unweighted(assessment, spec, metrics))
+    sourced = None
+    # Answers for each step or pixel are too large to keep, and to score many times.
+    if (
+        not spec.steps
+        and counted is None
+        and (sources := find_sources(spec, len(y), beside, clients, owners)) is not None
+    ):
+        sourced = SourcedAnswers(metrics, scored_spec, scored, y, own, beside, sources)
+    return Measured(metrics, by_class, assessment=note_unweighted(assessment, spec, metrics), sourced=sourced)
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:

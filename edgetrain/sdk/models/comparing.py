@@ -81,7 +81,7 @@ def compare_on_same_data(
         caveats += index.earlier_caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
     # Only the owner's published intervals belong to this test set.
-    chance = explain_published_chance(owner, of_owner, of_other)
+    chance = explain_published_chance(owner, of_owner, of_other, measured.margin)
     comparison = compare_metrics(
         new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats, chance=chance
     )

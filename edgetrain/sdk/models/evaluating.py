@@ -62,6 +62,7 @@ from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.outliers import describe_outliers
 from edgetrain.models.runtime.frozen import Measured, measure, measure_answers, measure_detections
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
+from edgetrain.models.runtime.metrics.paired import SourcedAnswers
 from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
 from edgetrain.models.runtime.own_data import Reader, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
@@ -133,7 +134,7 @@ def evaluate_folder(
     trained: TrainingData | None = None,
     related: Sequence[TaskSpec] = (),
     thresholds: ThresholdsLike | None = None,
-) -> tuple[Evaluation, OnnxCheck | None]:
+) -> tuple[Evaluation, OnnxCheck | None, SourcedAnswers | None]:
     """Measure the version whose files are in a folder.
 
     Args:
@@ -147,7 +148,8 @@ def evaluate_folder(
         thresholds: Thresholds that replace the version's own.
 
     Returns:
-        The evaluation, and the result of checking a trainer's `model.onnx`, if that was done.
+        The evaluation; the result of checking a trainer's `model.onnx`, if that was done; and the answers, if they can
+        be paired by source with another version's.
     """
 
     def read(name: str) -> bytes:
@@ -170,6 +172,7 @@ def evaluate_folder(
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
         published = None  # it was measured with the version's own thresholds, and so is not comparable
     onnx_check = None
+    measured = None
     # The readers below append what they have read, for the search for trained examples at the end.
     parts = list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
@@ -231,7 +234,7 @@ def evaluate_folder(
     if overlap is None:
         verdict = evaluation.verdict.model_copy(update={"summary": f"{evaluation.verdict.summary} {UNCHECKED}"})
         evaluation = evaluation.model_copy(update={"verdict": verdict})
-    return evaluation, onnx_check
+    return evaluation, onnx_check, None if measured is None else measured.sourced
 
 
 def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tuple[str, ...]:

@@ -11,7 +11,7 @@ buckets and state table.
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from botocore.exceptions import ClientError
 
@@ -41,6 +41,9 @@ from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 from edgetrain.storage.failures import code_of
+
+if TYPE_CHECKING:
+    from edgetrain.models.runtime.metrics.paired import SourcedAnswers
 
 
 def evaluate_versions(
@@ -86,9 +89,15 @@ def evaluate_versions(
         return join_evaluations(*(_evaluate_in_run(session, manifest, where) for manifest in manifests))
     # The examples are labelled as for the first of these, and may also have classes of the others.
     related = _read_specs(session.federation.models, manifests)
-    return join_evaluations(
-        *(_evaluate_here(session, manifest, task, data, related, thresholds) for manifest in manifests)
+    (first, answers), *others = (
+        _evaluate_here(session, manifest, task, data, related, thresholds) for manifest in manifests
     )
+    if not others:
+        return join_evaluations(first)
+    from edgetrain.models.runtime.metrics.paired import measure_margin
+
+    second, other_answers = others[0]
+    return join_evaluations(first, second, measure_margin(answers, other_answers))
 
 
 def require_own_spec(models: ObjectStore, manifest: Manifest) -> TaskSpec:
@@ -118,8 +127,8 @@ def _evaluate_here(
     data: LabelledLike,
     related: Sequence[TaskSpec],
     thresholds: ThresholdsLike | None,
-) -> Evaluation:
-    """Download a version, and measure it on this machine.
+) -> tuple[Evaluation, "SourcedAnswers | None"]:
+    """Download a version, and measure it on this machine. Its answers are returned if they have sources.
 
     If a trainer's `model.onnx` is checked on the same examples, that result is stored with the version. `task` is the
     name or file as the user gave it, and `related` is the result of `_read_specs`.
@@ -138,7 +147,7 @@ def _evaluate_here(
     exporter = open_exporter(session, manifest, format_task_argument(task)) if manifest.has_trainer else None
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         stage_version(session.federation, manifest, Path(folder))
-        evaluation, check = evaluate_folder(
+        evaluation, check, answers = evaluate_folder(
             Path(folder), data, exporter or Path(folder), file, trained, related, thresholds
         )
     try:
@@ -148,7 +157,7 @@ def _evaluate_here(
         if code_of(error) != "AccessDenied":
             raise
         session.reporter.note(f"You may not write to the version, so it does not keep the result for {keys.ONNX_FILE}.")
-    return evaluation
+    return evaluation, answers
 
 
 def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> Evaluation:

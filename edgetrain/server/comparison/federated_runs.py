@@ -64,7 +64,7 @@ def judge_run_in_cloud(
         if live is not None and live_result.metrics:
             # Both versions' results are stored with the task's models, as a `MeasuredPair`.
             both = {new.version: metrics, live.version: live_result.metrics}
-            record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats))
+            record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats, margin=live_result.margin))
     change = find_change(models.get, new, live)
     caveats += list_promotion_remarks(new.lineage.get(THRESHOLDS, {}), new.version, live, change)
     scores = Scores(

@@ -28,6 +28,7 @@ from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
 from edgetrain.models.runtime.frozen import Measured, measure
+from edgetrain.models.runtime.metrics.paired import SourcedAnswers, measure_margin
 from edgetrain.models.runtime.stored_examples import decode_arrays
 from edgetrain.notes import has_code
 from edgetrain.storage.base import ObjectStore, read_verified
@@ -47,6 +48,10 @@ class LiveResult:
     caveats: tuple[str, ...] = ()
     #: Why it could not be measured, worded to follow "because".
     obstacle: str | None = None
+    #: Its answers, if they can be paired by source with another version's.
+    sourced: SourcedAnswers | None = None
+    #: From `measure_both`: the largest difference between both versions that chance explains, if they were paired.
+    margin: float | None = None
 
 
 @contextmanager
@@ -227,7 +232,7 @@ def measure_live(
         measured = measure_version(models, live, program_folder, test_spec, x, y, index, deadline)
     except NotComparable as reason:
         return LiveResult(obstacle=str(reason))
-    return LiveResult(measured.metrics, measured.by_class, measured.caveats)
+    return LiveResult(measured.metrics, measured.by_class, measured.caveats, sourced=measured.sourced)
 
 
 def measure_both(
@@ -245,6 +250,8 @@ def measure_both(
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
         x, y = decode_arrays(test_set)
-        metrics = measure(folder, test_spec, x, y[test_spec.y[0].name], beside=y).metrics
+        labels = y[test_spec.y[0].name]
+        measured = measure(folder, test_spec, x, labels, index.test_row_clients, owners=index.test_row_owners, beside=y)
         (folder / keys.MODEL_FILE).unlink(missing_ok=True)  # so only one model is on disk at a time
-        return metrics, measure_live(models, live, folder, test_spec, x, y, index, deadline)
+        of_live = measure_live(models, live, folder, test_spec, x, y, index, deadline)
+    return measured.metrics, replace(of_live, margin=measure_margin(measured.sourced, of_live.sourced))

@@ -34,7 +34,7 @@ def test_it_gets_ap_a_threshold_and_a_verdict_by_every_way(tmp_path):
     assert [one.label for one in edgetrain.LocalDetector(tmp_path / "run").detect(jpeg(64, 48))] == ["dog"]
     (file,) = tmp_path.glob("run/models/models/*/000001/task.json")
     later = TaskSpec.model_validate_json(file.read_bytes()).model_copy(update={"labels": ("dog", "fox")})
-    by_names, _ = evaluate_folder(file.parent, tmp_path / "data", tmp_path, tmp_path / "dogs.py", related=[later])
+    by_names, *_ = evaluate_folder(file.parent, tmp_path / "data", tmp_path, tmp_path / "dogs.py", related=[later])
     assert by_names.metrics["ap50"] == on_files.metrics["ap50"]
     assert "cannot answer fox" in by_names.verdict.summary
 
