@@ -16,7 +16,7 @@ from tests.helpers.rounds.federation import Federation
 
 
 def scoring(value):
-    def measure(*_):
+    def measure(*_, **__):
         if value is None:
             raise on_test_set.NotComparable("it differs")
         return Measured({SPEC.metrics[0]: value}, {})

@@ -170,7 +170,7 @@ class Entrances:
         models.put(keys.model_file("toy", version, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
         return manifest
 
-    def measure_new(self, *_):
+    def measure_new(self, *_, **__):
         assessment = assess(self.situation.new, self.situation.finds)
         if assessment is not None:
             assessment = assessment.model_copy(update={"examples": self.situation.examples})
@@ -250,7 +250,7 @@ class Entrances:
         )
         write_record(self.cloud.runs, keys.training_file("training", keys.TRAINING_FILE), record)
         self.patch.setattr(scoring, "measure", self.measure_new)
-        self.patch.setattr(scoring, "_read_examples", lambda *_: (None, None))
+        self.patch.setattr(scoring, "_read_examples", lambda *_: (None, {self.spec.y[0].name: None}))
         with TemporaryDirectory() as folder:
             Path(folder, keys.SPEC_FILE).write_text(self.spec.model_dump_json())
             trained = SimpleNamespace(folder=Path(folder), listed=SimpleNamespace(carried=(), history=()))

@@ -129,6 +129,19 @@ def test_a_lead_that_may_be_chance_is_called_so_once_and_still_goes_live(cloud, 
     assert read_comparison(cloud.models.get, first, second).summary.count("may be chance") == 1
 
 
+@pytest.mark.parametrize(("effective", "served"), [(19.5, 1), (20, 2)])
+def test_many_examples_of_few_sources_leave_the_decision_to_a_person(cloud, monkeypatch, effective, served):
+    found = Assessment(metric="accuracy", examples=5000, effective_examples=effective)
+    monkeypatch.setattr(cloud, "report", partial(cloud.report, assessment=found, examples=5000))
+    train(cloud, **DEVICES)
+    promotion, _ = promote(cloud, 0.9, 0.8)
+    assert cloud.served == served
+    assert ("5,000 examples that are worth only 19 independent ones" in promotion.why) == (served == 1)
+    first, second = (read_manifest(cloud.models, "toy", version) for version in (1, 2))
+    summary = read_comparison(cloud.models.get, second, first).summary
+    assert summary.startswith("Version 2 seems better" if served == 2 else "Version 2 cannot be compared")
+
+
 def test_a_winner_far_below_the_figure_of_the_rolled_out_version_needs_a_person(cloud):
     serve_nothing(cloud)
     cloud.rollouts.roll_out(cloud.publish(metrics={"accuracy": 0.95}), 100)

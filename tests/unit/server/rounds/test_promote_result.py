@@ -121,7 +121,7 @@ def test_a_run_says_that_its_promotion_changes_the_live_thresholds(published, mo
 
 
 def test_one_model_is_on_disk_at_a_time(published, monkeypatch):
-    def measure(folder, *_):
+    def measure(folder, *_, **__):
         (folder / keys.MODEL_FILE).touch()
         return scoring(0.8)()
 
@@ -184,14 +184,14 @@ def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_p
     live = Manifest(task="detection", version=1, created_at="", files=tuple(entries), metrics={}, lineage={})
     label, _, *box = detector.detect(cat)[0].row()
     x = resize(cat, *new.x.shape[:2])[None]
-    y = np.array([[[label, *box, 0]]], np.float32)
+    y = {"y": np.array([[[label, *box, 0]]], np.float32)}
     measured = measure_live(federation.stores.models, live, tmp_path, new, x, y, DataIndex.without_data("detection"))
     if is_compared:
         assert measured.metrics["ap50"] == pytest.approx(1)
         late = measure_live(federation.stores.models, live, tmp_path, new, x, y, DataIndex.without_data("detection"), 0)
         assert "only 0 of 1 test examples in time" in late.obstacle
         moved = new.model_copy(update={"labels": ("Yeti", *new.labels)})
-        y = np.array([[[label + 1, *box, 0], [0, *box, 0]]], np.float32)
+        y = {"y": np.array([[[label + 1, *box, 0], [0, *box, 0]]], np.float32)}
         measured = measure_live(
             federation.stores.models, live, tmp_path, moved, x, y, DataIndex.without_data("detection")
         )
