@@ -23,7 +23,6 @@ NoteCode = Literal[
     "sources",  # which sources were found, whose examples share a side
     "trained_on_test_names",  # data that are named like a test set were used for training
     "sides_kept",  # examples of earlier imports stay in the training or the test set
-    "other_input_settings",  # the input's settings have changed, so recordings may have moved between those sets
     "known_clients",  # the test examples are from clients that also train
     "own_test_set",  # owners chose the test examples for an earlier version's columns and classes
     # Why a column is no input of a generated task.

@@ -82,8 +82,8 @@ LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 
 #: The examples on which a trained model is measured.
 EVALUATION_SETS: Final = (TEST_DATA, VALIDATION_DATA)
-#: What a job needs to start from a published version.
-BASE_FILES: Final = (VERSION_WEIGHTS, VERSION_SPECS, VERSION_PROGRAMS)
+#: What a job needs to start from a published version, and what says which test examples that knows.
+BASE_FILES: Final = (VERSION_WEIGHTS, VERSION_SPECS, VERSION_PROGRAMS, MANIFESTS)
 
 STATES: Final[dict[str, StateSpec]] = {
     "StartTraining": StateSpec(
@@ -104,6 +104,8 @@ STATES: Final[dict[str, StateSpec]] = {
         ),
         memory_mb=LARGE_MB,
         timeout_seconds=300,
+        # It needs the layer for images, to recognise feedback on test images.
+        runs_models=True,
     ),
     "ScoreModel": StateSpec(
         access=Access(

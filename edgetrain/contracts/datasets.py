@@ -10,6 +10,7 @@ reveals single examples. A *caveat* is a sentence that says why a result may not
 """
 
 from collections.abc import Sequence
+from itertools import compress
 from typing import Annotated, Any, Final, Self
 
 from pydantic import Field
@@ -32,6 +33,10 @@ FORECASTS: Final = "forecasts"
 MOSTLY_ZERO: Final = "mostly_zero"
 #: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.
 RECURRING_INPUTS: Final = "recurring_inputs"
+#: The fewest new examples on which a figure is stated, unless they are at least half of all.
+MIN_NEW_EXAMPLES: Final = 30
+#: How the line begins which says that a figure is of only the new examples.
+ONLY_NEW: Final = "Only new examples count"
 #: The caveat for a data set with `CLIENT_FOLDS`. It applies to results that were not measured by folds.
 KNOWN_CLIENTS: Final = Note(
     "The test examples are those of clients that also train, so new clients may do much worse: "
@@ -90,6 +95,22 @@ class Encoding(Contract):
     input_settings: dict[str, Any] = Field(default_factory=dict, exclude_if=lambda settings: not settings)
 
 
+class SelectedRows(FileEntry):
+    """A file of examples of which only some `rows` are read."""
+
+    rows: tuple[int, ...]
+
+
+def are_enough(new: int, examples: int) -> bool:
+    """Return whether a figure may be stated if only so many of the examples are new to a model."""
+    return new >= min(MIN_NEW_EXAMPLES, examples / 2)
+
+
+def describe_new_examples(new: int, examples: int) -> str:
+    """Return the line for a figure that leaves out the examples on which a model has trained."""
+    return f"{ONLY_NEW}: {new:,} of {examples:,}, because the others, or their sources, were trained on."
+
+
 class DataIndex(Contract):
     """The result of a data import: one object per client and a test set.
 
@@ -99,7 +120,6 @@ class DataIndex(Contract):
     `notes` describe what the reader left out, and `columns` are the names of an example's numbers in tables.
     Data sets of earlier versions have none of the four. `validation` are a detector's images
     for choosing its score threshold, on which no client trains. Every verdict on this test set repeats its `caveats`.
-    The `earlier_caveats` concern only models that were trained on an earlier data set, or continue such a model.
 
     A data set from which clients were `erased`, or that was deleted, is retired: objects that it names are missing.
     """
@@ -126,6 +146,12 @@ class DataIndex(Contract):
     validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
     erased: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda clients: not clients)
     caveats: Caveats = ()
+    #: By the id of another data set, and of each private run on it: the rows of `test` that its models have trained on,
+    #: as the bits of a hexadecimal number; or None if they cannot be told. There is no entry if they know none.
+    trained_tests: dict[str, str | None] = Field(default_factory=dict, exclude_if=lambda rows: not rows)
+    #: The data sets whose models may have trained on examples of `client_tests`.
+    trained_client_tests: tuple[str, ...] = Field(default=(), exclude_if=lambda ids: not ids)
+    #: In place of these two, a stored index may only say in words that other models know test examples.
     earlier_caveats: Caveats = ()
     #: If whole clients are the test set: a number for each row of `test`, which the rows of one client share.
     test_row_clients: tuple[int, ...] = Field(default=(), exclude_if=lambda clients: not clients)
@@ -181,13 +207,31 @@ class DataIndex(Contract):
         """Return a copy with these notes and their codes."""
         return self.model_copy(update={"notes": tuple(map(str, notes)), "note_codes": collect_codes(notes)})
 
-    def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
-        """Return the caveats for a model's results on this test set.
+    def list_caveats(self) -> tuple[str, ...]:
+        """Return the caveats for a model's results on this test set."""
+        return (*self.caveats, KNOWN_CLIENTS) if self.has_client_folds else self.caveats
 
-        `base_version` is the published version that the model is or continues, or None if it starts from new weights.
-        """
-        caveats = self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
-        return (*caveats, KNOWN_CLIENTS) if self.has_client_folds else caveats
+    def find_trained_tests(self, dataset_id: str) -> int | None:
+        """Return the rows of `test` that a data set's models have trained on, as bits; None if they cannot be told."""
+        if dataset_id != self.dataset_id and any("own test sets" not in caveat for caveat in self.earlier_caveats):
+            return None
+        rows = self.trained_tests.get(dataset_id, "0")
+        return None if rows is None else int(rows, 16)
+
+    def without_tests(self, known: int) -> Self:
+        """Return the index as if the test set lacked the rows with these bits. The result is never stored."""
+        if not known:
+            return self
+        is_new = [not known >> row & 1 for row in range(self.test_examples)]
+        rows = tuple(compress(range(self.test_examples), is_new))
+        changes = {
+            "test": SelectedRows(**dict(self.test), rows=rows),
+            "test_examples": len(rows),
+            "test_row_clients": tuple(compress(self.test_row_clients, is_new)),
+            "test_row_owners": tuple(compress(self.test_row_owners, is_new)),
+            "caveats": (*self.caveats, describe_new_examples(len(rows), self.test_examples)),
+        }
+        return self.model_copy(update=changes)
 
     @classmethod
     def without_data(cls, task: str) -> Self:

@@ -180,6 +180,9 @@ class RunRecord(Contract):
     #: Sentences on which weights of the base version are carried over to a task that has changed since.
     #: Empty if the run begins with the bytes of its base version, or has none.
     carried: Carried = ()
+    #: The rows of the test set that do not count, because `base_version` or `compared_with` has trained on them, as the
+    #: bits of a hexadecimal number.
+    known_tests: str | None = optional()
     #: True if half of the test set chooses the best round, and the other half gives the metrics.
     divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)
     #: True if whole clients are the test set, and each of them is in one of these halves.

@@ -231,6 +231,9 @@ class RunInput(Contract):
     same_devices_as: Identifier | None = optional(
         "In a run without rounds: ask only the devices that have measured in this other run without rounds."
     )
+    compared_with: int | None = optional(
+        "In a run without rounds: measure only on the imported test examples that are new to this version, too.", ge=1
+    )
     thresholds: dict[str, Probability] | None = optional(
         "By class: in place of those of the task, or of the version that is measured (docs/predictions.md#thresholds)."
     )

@@ -19,6 +19,8 @@ from edgetrain.contracts.metrics import CLIENT_MEANS
 #: The entries in the lineage of an imported simulation: its id, and the epsilons that it has stated.
 SIMULATION: Final = "simulation"
 SIMULATED_PRIVACY: Final = "simulated_privacy"
+#: This entry of such a lineage says that the deployment has the hashes of the examples of its `dataset_id`.
+HAS_EXAMPLE_HASHES: Final = "has_example_hashes"
 
 
 class GoldenTest(Contract):

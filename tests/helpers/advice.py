@@ -10,7 +10,7 @@ from tests.helpers.messages import list_messages
 VERDICTS: Final = (
     "models/evaluation/",
     "contracts/datasets.py",
-    "sdk/data/side_history.py",
+    "server/validation/new_tests.py",
     "server/comparison/",
 )
 IN_CLOUD: Final = "integration/cli/test_advice.py::"
@@ -40,7 +40,7 @@ FOLLOWED: Final = {
         "datasets.py: --test-clients 0.2",
         "decision.py: models promote {} --version {}",
         "on_test_set.py: evaluate --data",
-        "side_history.py: evaluate --data",
+        "new_tests.py: evaluate --data",
     ),
     "integration/cli/test_thresholds.py::test_from_the_table_to_a_live_version_with_another_threshold": (
         "choose_thresholds.py: models promote {} --version {}",

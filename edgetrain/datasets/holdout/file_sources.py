@@ -18,7 +18,6 @@ from edgetrain.datasets.holdout.frame_order import order_frames, pair_consecutiv
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.similar_images import pair_similar
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
 from edgetrain.datasets.holdout.stretches import (
     choose_later,
@@ -29,6 +28,7 @@ from edgetrain.datasets.holdout.stretches import (
     split_rows,
 )
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.inputs.images.similar_images import pair_similar
 from edgetrain.notes import Note
 from edgetrain.tasks.example_identity import Keys, Mask
 

@@ -29,14 +29,14 @@ from edgetrain.datasets.holdout.overlap import describe_shared
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import Sources, draw_sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
-from edgetrain.datasets.images.copies import (
+from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.copies import (
     THUMBNAIL_BYTES,
     Fingerprint,
     fingerprint_file,
     group_copies,
     read_brightness,
 )
-from edgetrain.errors import PictureInvalid
 from edgetrain.tasks.example_identity import Mask, draw_by_content, hash_contents
 
 THREADS: Final = 4

@@ -20,7 +20,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.tasks.example_identity import Keys, draw_by_content, hash_contents
 
 if TYPE_CHECKING:
-    from edgetrain.datasets.images.copies import CopyIndex
+    from edgetrain.inputs.images.copies import CopyIndex
 
 #: The order matters: of copies with different sides, the lowest counts, so no copy of a training example is tested.
 TRAINING, VALIDATION, TEST, UNKNOWN = range(4)
@@ -145,7 +145,7 @@ class KnownSides:
     def _images(self) -> tuple["CopyIndex", Array]:
         """An index of the known fingerprints, and their entries in the same order."""
         # That module imports Pillow, which only images need.
-        from edgetrain.datasets.images.copies import CopyIndex
+        from edgetrain.inputs.images.copies import CopyIndex
 
         return CopyIndex(self.fingerprints.values()), self.find(np.fromiter(self.fingerprints, np.uint64))
 

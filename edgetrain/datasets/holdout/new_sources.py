@@ -70,7 +70,7 @@ class NewSources:
         ends = np.cumsum([len(sources) for _, sources in tests])
         for (part, _), kept in zip(tests, np.split(is_new, ends[:-1]), strict=True):
             if kept.any():
-                yield _select_examples(part, kept)
+                yield select_examples(part, kept)
 
     def _keep_enough(self, tested: Sources, is_new: Mask) -> Mask:
         """Return which test examples are kept, and say why the others are not."""
@@ -89,7 +89,8 @@ class NewSources:
         return np.ones_like(is_new)
 
 
-def _select_examples(part: ClientPart, kept: Mask) -> ClientPart:
+def select_examples(part: ClientPart, kept: Mask) -> ClientPart:
+    """Return a part with only the `kept` examples."""
     if kept.all():
         return replace(part, x=part.x[:]) if isinstance(part.x, SpooledArray) else part
     return replace(

@@ -1,7 +1,7 @@
-"""Count the test examples that are also training examples of the same data set.
+"""Find the test examples that are also training examples of the same data set.
 
-Such copies make a model look better than it is, so an import reports them. Equal rows are not always copies: if the
-columns allow only few combinations, rows are equal by chance, and nothing is counted (ADR 61).
+Such copies make a model look better than it is, so an import leaves them out. Equal rows are not always copies: if the
+columns allow only few combinations, rows are equal by chance, and none is a copy (ADR 61).
 
 The callers are imports and simulations (`edgetrain.sdk.data`), and `image_sides.py`. A *row* is one example's input.
 Its *key* is a 64-bit hash of its numbers (`hash_rows`), and `Keys` is an array of these. Keys are *telling* if equal
@@ -14,7 +14,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Rows
-from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, has_few_combinations, hash_rows
+from edgetrain.contracts.datasets import are_enough
+from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, Mask, has_few_combinations, hash_rows
 
 #: Copies in a smaller fraction of the test set cannot change an accuracy by a percentage point, and so get only a note.
 MIN_CAVEAT_SHARE: Final = 0.01
@@ -25,15 +26,18 @@ MIN_PAIRS: Final = 20
 LABEL_FACTOR: Final = np.uint64(0x9E3779B97F4A7C15)
 
 
-def list_telling_keys(x: Array, examples: int) -> Keys:
+def list_telling_keys(x: Array, examples: int, *, may_recur: bool = False) -> Keys:
     """Return the hashes of the rows `x`, or none if equal rows in these data are no sign of a copy.
 
     Args:
         x: some of a data set's inputs.
         examples: the size of the whole data set.
+        may_recur: whether the rows are readings over time, whose repetitions are no copies.
     """
     keys = hash_rows(x)
     firsts = np.unique(keys, return_index=True)[1]
+    if may_recur and len(firsts) < (1 - MIN_CAVEAT_SHARE) * len(x):
+        return keys[:0]
     # All rows differ, although they are enough for chance to have made some equal. The data then list each combination
     # once, so an equal row elsewhere is a copy.
     if len(firsts) == len(x) and len(x) ** 2 >= MIN_PAIRS * examples:
@@ -48,21 +52,37 @@ def hash_examples(x: Rows, y: Array) -> Keys:
     return np.stack([inputs, inputs + LABEL_FACTOR * hash_rows(y)], axis=1)
 
 
-def count_shared_rows(training: Keys, test_x: Array, test_y: Array) -> int:
-    """Return how many test examples are copies of training examples, with the same input and the same label.
+def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> Mask:
+    """Return which test examples are copies of training examples, with the same input and the same label.
 
     `training` is the result of `hash_examples` for all training examples.
     """
     if not len(list_telling_keys(test_x, len(training) + len(test_x))):
-        return 0
+        return np.zeros(len(test_x), np.bool_)
     tested = hash_examples(test_x, test_y)
     inputs, counts = np.unique(training[:, 0], return_counts=True)
     # An input that very many rows have is a common value, and not a copy.
     rare = inputs[counts < MIN_COMMON_COUNT]
     # `rare` is sorted and has no duplicates, so the two positions of a key differ if it is in `rare`. `np.isin` would
     # sort the keys again.
-    suspects = tested[rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])]
-    return int(np.isin(suspects[:, 1], training[:, 1]).sum())
+    shared: Mask = rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])
+    shared[shared] = np.isin(tested[shared, 1], training[:, 1])
+    return shared
+
+
+def leave_out_copies(shared: Mask) -> tuple[Mask, list[str], list[str]]:
+    """Return the test examples to leave out, with notes and caveats. `shared` marks the copies of training examples.
+
+    All stay if too few others would remain: then the user has chosen to test on the training examples.
+    """
+    copies = int(shared.sum())
+    if copies and are_enough(len(shared) - copies, len(shared)):
+        return (
+            shared,
+            [f"Test examples that do not count, because copies of them train: {copies:,} of {len(shared):,}"],
+            [],
+        )
+    return np.zeros_like(shared), *describe_shared(copies, len(shared))
 
 
 def describe_shared(shared: int, tested: int) -> tuple[list[str], list[str]]:

@@ -25,13 +25,13 @@ from edgetrain.datasets.class_layout import ClassFiles
 from edgetrain.datasets.holdout.image_sides import ImageGroups, OwnedImage
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.images.copies import fingerprint_pixels
 from edgetrain.datasets.images.networks import COLOURS
 from edgetrain.datasets.images.survey import find_damage, name_image_in_errors, survey_images
 from edgetrain.datasets.opening import FolderOptions
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import UsageError
+from edgetrain.inputs.images.copies import fingerprint_pixels
 from edgetrain.inputs.images.decoding import UPPER_BITS, is_deep, own_formats
 from edgetrain.inputs.images.resizing import example_of
 from edgetrain.inputs.images.spec import is_like_image

@@ -16,6 +16,7 @@ from edgetrain.common.text.figures import format_apart, format_metric, name_metr
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
+from edgetrain.contracts.datasets import ONLY_NEW
 from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
@@ -94,11 +95,18 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
     # `TEST_PART` is set if only half of the test set was reported, because the other half chose the round.
     is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
+    is_same_data &= _list_selections(new) == _list_selections(old)
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
     chance = explain_published_chance(new, new.metrics, old.metrics)
     return compare_metrics(
         new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data, caveats=caveats, chance=chance
     ).model_copy(update={"interface_change": change})
+
+
+def _list_selections(manifest: Manifest) -> list[str]:
+    """Return the caveat which says that a version was measured on only the new test examples, if it has that."""
+    quality = read_quality_of(manifest)
+    return [] if quality is None else [caveat for caveat in quality.caveats if caveat.startswith(ONLY_NEW)]
 
 
 def explain_chance(

@@ -28,6 +28,7 @@ class PredictOptions(TypedDict, total=False):
 class EvaluateOptions(TypedDict, total=False):
     """The data options of `evaluate`."""
 
+    sources: str | None
     files: Path | str | None
     labels_from: str | None
     leaf: Path | str | None

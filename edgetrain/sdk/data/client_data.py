@@ -29,7 +29,12 @@ from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, MOSTLY_ZERO, R
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.new_sources import NewSources
-from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared, hash_examples
+from edgetrain.datasets.holdout.overlap import (
+    MIN_CAVEAT_SHARE,
+    find_shared_rows,
+    hash_examples,
+    leave_out_copies,
+)
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, DataNotFound
 from edgetrain.inputs.declarations import describe_encoding, is_forecast
@@ -55,6 +60,7 @@ from edgetrain.sdk.data.task_data import (
     store_examples,
     store_index,
 )
+from edgetrain.sdk.data.trained_tests import is_new_to_all, store_marked
 from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
 from edgetrain.storage.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
@@ -194,32 +200,30 @@ def store_clients(
     if current is not None and is_same_import(current, first_id):
         return current
     # There are two ways to store the data: with the sides of earlier imports imposed, under an id that covers these
-    # sides; or else by the source's own rule, under `first_id`. `mark_overlap` then adds any caveats.
+    # sides; or else by the source's own rule, under `first_id`. `store_marked` then enters what models know.
     history = update_history(federation, task.name)
     store = partial(_store_dataset, federation, task, source, progress=progress, check=check)
     kept = NOTHING_KNOWN
     if _draws(task, settings) and not source.starts_afresh:
         kept = history.sides_to_keep(data, current, task.name, settings["hold_out"])
     # Earlier sides are imposed, unless the data set without them exists and tests on nothing that was trained on.
-    if len(kept) and not history.allows(data, find_record(data, keys.dataset_index(task.name, first_id), DataIndex)):
+    first = find_record(data, keys.dataset_index(task.name, first_id), DataIndex)
+    if len(kept) and not is_new_to_all(federation, first, history):
         source.earlier_sides = kept
         source.earlier_settings = history.list_other_settings(data, task.name, describe_encoding(task))
         about = {FIRST_ID: first_id, "columns": kept.columns}
         dataset_id = compute_dataset_id(
             task.name, about, [hashlib.sha256(one.tobytes()).hexdigest() for one in (kept.entries, kept.owned)]
         )
-        # If clients are divided apart, equal rows keep their sides only at the same client.
-        is_apart = settings["hold_out"].get("is_apart", False)
-        # Whether the kept sides guarantee that no test example was trained on.
-        is_excluded = kept.excludes_overlap(by_owner=is_apart) and (source.has_owners or not is_apart)
-        with suppress(_SideEmpty):  # all were trained on: the rule alone chooses, and the overlap is counted
-            return history.mark_overlap(
-                data, store(dataset_id, {**settings, FIRST_ID: first_id}), is_excluded=is_excluded
-            )
+        # If clients are divided apart, equal rows keep their sides only at one client, which `--clients N` changes.
+        if settings["hold_out"].get("is_apart") and not source.has_owners:
+            kept = NOTHING_KNOWN
+        with suppress(_SideEmpty):  # all were trained on, and the rule alone chooses
+            return store_marked(federation, store(dataset_id, {**settings, FIRST_ID: first_id}), history, kept)
     source.earlier_sides = NOTHING_KNOWN
     source.earlier_settings = ()
     try:
-        return history.mark_overlap(data, store(first_id, settings))
+        return store_marked(federation, store(first_id, settings), history)
     except _SideEmpty as side:
         fault = f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
         if str(side) == "test" and source.has_owners:
@@ -292,15 +296,16 @@ def _store_dataset(
     for part, entries in parts:
         if not entries:
             raise _SideEmpty(part)
-    shared = 0
+    shared = np.zeros(len(tests), np.bool_)
     recurring_share = 0.0
     if state.trained:
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained[:, 0], source.recurring_inputs)
-        shared = count_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
+        shared = find_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
         recurring_share = float(is_recurring.mean())
-    notes, caveats = describe_shared(shared, len(tests))
+    left_out, notes, caveats = leave_out_copies(shared)
+    tests.remove(left_out)
     index = DataIndex(
         task=task.name,
         dataset_id=dataset_id,

@@ -27,9 +27,10 @@ from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import Counts, count_labels, select_client_counts
-from edgetrain.sdk.data.side_history import describe_trained, update_history
+from edgetrain.sdk.data.side_history import update_history
 from edgetrain.sdk.data.stored_sides import count_examples, find_trained
 from edgetrain.sdk.data.task_data import Y, compute_sha256, make_current, store_index, store_part
+from edgetrain.sdk.data.trained_tests import add_private_runs
 from edgetrain.server.state.current_task import read_index, read_program
 from edgetrain.server.state.strategy_code import read_strategy_code
 from edgetrain.server.validation.client_settings import settings_of_run
@@ -80,22 +81,23 @@ def hold_out(
     # First divide each client's examples in memory, because the new id is a hash of the parts. Then store them.
     parts = []
     # The record of the examples that the task's earlier runs and trainings have used.
-    known = update_history(federation, task).known
+    history = update_history(federation, task)
     examples = count_examples(index)
     for number, member in enumerate(index.clients):
         if progress is not None:
             progress(number, len(index.clients))
         tensors = _tensors(federation, member)
         # For each example: whether a model has trained on it, and a hash that its copies share.
-        trained = find_trained(known, tensors["x"], examples)
+        trained = find_trained(history.known, tensors["x"], examples)
         identities = _identify(tensors, examples)
         chosen = _choose_tests(identities, trained, share, np.random.default_rng([seed, number]))
         parts.append(_split_examples(tensors, trained, chosen, member, index.encoding))
     source = {**index.source, "held_out": {"share": share, "seed": seed, "dataset_id": index.dataset_id}}
     digests = [compute_sha256(body) for part in parts for body in (part.kept, part.tested)]
-    tested = sum(part.tested_examples for part in parts)
-    caveats = describe_trained(sum(part.trained for part in parts), tested, "examples of the clients' own test sets")
-    dataset_id = compute_dataset_id(task, source["held_out"], [*digests, *caveats])
+    # The models of these very data know every example, even if it cannot be recognised.
+    is_known = index.dataset_id in history.datasets or any(part.trained for part in parts)
+    knowing = tuple(sorted({*history.datasets})) if is_known else ()
+    dataset_id = compute_dataset_id(task, source["held_out"], [*digests, *knowing])
     clients = []
     tests = []
     for part in parts:
@@ -108,9 +110,9 @@ def hold_out(
         progress(len(parts), len(parts))
     counts = () if index.encoding is None else tuple(np.sum([part.counts for part in parts], axis=0).tolist())
     changes = {"dataset_id": dataset_id, "clients": tuple(clients), "client_tests": tuple(tests), "source": source}
-    changes |= {"examples_per_label": counts, "earlier_caveats": (*index.earlier_caveats, *caveats)}
+    changes |= {"examples_per_label": counts, "trained_client_tests": knowing}
     changes |= {"labels_by_client": select_client_counts({part.client: part.counts for part in parts})}
-    new_index = store_index(federation.data, index.model_copy(update=changes))
+    new_index = store_index(federation.data, add_private_runs(federation, index.model_copy(update=changes)))
     make_current(federation.data, new_index)
     return new_index
 

@@ -26,6 +26,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import TEST_EXAMPLES, store_clients
 from edgetrain.sdk.data.client_folders import ClientFolders, store_folders
 from edgetrain.sdk.data.task_data import make_current, store_split
+from edgetrain.sdk.data.trained_tests import describe_trained_tests
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
@@ -159,7 +160,7 @@ def import_task(
 
 def list_import_notes(index: DataIndex) -> tuple[str, ...]:
     """Return what is said after an import: its notes with their codes, and its caveats."""
-    caveats = (*index.caveats, *index.earlier_caveats)
+    caveats = (*index.caveats, *describe_trained_tests(index))
     return (*index.read_notes(), *(caveat.removesuffix(".") for caveat in caveats))
 
 

@@ -82,6 +82,13 @@ class HeldOutSample:
                 if kept is not None and array is not None:
                     kept[free] = array[rows]
 
+    def remove(self, rows: Array) -> None:
+        """Remove the examples that a mask marks among the rows of `arrays`. None may be added afterwards."""
+        if rows.any():
+            self._kept = [None if array is None else array[~rows] for array in self.arrays()]
+            places = np.cumsum(~rows) - 1
+            self._heap = [(draw, number, int(places[row])) for draw, number, row in self._heap if not rows[row]]
+
     def list_clients(self) -> tuple[int, ...]:
         """Return the client of each row of `arrays`, numbered in the order in which they were added."""
         # The heap has each example's number negated. Its client is the first whose examples end after it.

@@ -1,7 +1,7 @@
 """Remember the sides of all examples in the data sets that a task's runs and trainings have used (ADR 61).
 
 An example's side is training, validation or test. An import asks `SideHistory` which sides to keep, so that no model is
-tested on what it has trained on. Where that cannot be avoided or proved, the data set gets one of the caveats below.
+tested on what it has trained on. Where that cannot be avoided, `trained_tests.py` finds the examples that do not count.
 
 The record is only a summary of the stored data sets, each of which is read once. A deleted data set leaves its sides
 behind (`stored_sides.py`). If the record is lost, the next import makes it again.
@@ -11,7 +11,7 @@ describes one stored data set, and its `source` is a dict with the settings of i
 has the fields of `ImportHoldOut`, as `wanted` has for a new import: `share` is the fraction that is tested, `together`
 is above 0 only if the user has chosen no test set, `last` tests the latest rows, and `by` is missing if the sides were
 drawn by position, and not by content. *Input settings* decide how examples are cut from files, such as the length of a
-window. A *caveat* is a sentence that is repeated with the results on a data set's test set.
+window.
 """
 
 import io
@@ -26,53 +26,26 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
-from edgetrain.contracts.datasets import FORECASTS
 from edgetrain.datasets.holdout.known_sides import ENTRY, NOTHING_KNOWN, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
-from edgetrain.datasets.logs.forecast_source import TEST_SHARE
-from edgetrain.notes import Note, has_code
+from edgetrain.notes import Note
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.stored_sides import (
     compute_test_share,
     count_examples,
-    count_trained_tests,
     find_dataset,
     find_sides,
 )
 from edgetrain.server.state.central.trainings import training_ids
-from edgetrain.server.state.current_task import write_index
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 #: The entry of a data set's source with the id that it would have in a task without a history.
 FIRST_ID: Final = "first_id"
 #: The entry of a source that says that the import has found the sides that its files had with other input settings.
 TRACED: Final = "traced_sides"
-#: The following texts are caveats, except `KEPT`, which is a note for an import that has kept earlier sides.
-UNREADABLE: Final = (
-    "An earlier data set of this task can no longer be read, so versions that were trained on it may know test "
-    "examples: compare versions on new files, with `edgetrain evaluate --data`."
-)
-UNCOUNTED: Final = (
-    "Models of other imports may have trained on test examples, which cannot be counted because rows are often equal "
-    "by chance: compare versions on new files, with `edgetrain evaluate --data`."
-)
 KEPT: Final = Note(
     "Examples of earlier imports stay in the training or the test set, whatever the seed, unless the share has changed",
     "sides_kept",
-)
-OTHER_SETTINGS: Final = Note(
-    "The task's `input_kind` has changed, so recordings may have changed sides, and models of other imports may have "
-    "trained on test examples: compare versions on new files, with `edgetrain evaluate --data`.",
-    "other_input_settings",
-)
-LONGER_TEST: Final = (
-    "The test period has grown, or has other clients, so models of other imports may have trained on a part of it: "
-    "compare versions on new files, with `edgetrain evaluate --data`."
-)
-RESTORED: Final = (
-    "An erased client is back, whose sides are forgotten, so models of other imports may have trained on its test "
-    "examples: compare versions on new files, with `edgetrain evaluate --data`."
 )
 
 
@@ -136,124 +109,25 @@ class SideHistory:
             known = (find_sides(data, current, known, is_trained=False) or NOTHING_KNOWN).merge(known)
         return known
 
-    def allows(self, data: ObjectStore, index: DataIndex | None) -> bool:
-        """Return whether a data set exists, and can be used again because no model has trained on what it holds out."""
-        # A retired data set has lost files to an erasure or a deletion. Only test examples are checked below, so a data
-        # set with validation examples must have been in use already.
-        if (
-            index is None
-            or index.is_retired
-            or (index.validation is not None and index.dataset_id not in self.datasets)
-            or self._had_other_settings(data, index)
-        ):
-            return False
-        return not self._describe_trained(data, index, is_excluded=False)
+    def with_dataset(self, data: ObjectStore, task: str, dataset_id: str) -> "SideHistory":
+        """Return the history after a model has trained on a data set, if that exists."""
+        # Consecutive uses of one data set read it only once.
+        if (dataset_id,) == self.datasets[-1:] or (index := find_dataset(data, task, dataset_id)) is None:
+            return self
+        datasets = (*self.datasets, dataset_id)
+        if (sides := find_sides(data, index, self.known, is_trained=True)) is None:
+            return replace(self, datasets=datasets, unreadable=(*self.unreadable, dataset_id))
+        return replace(self, datasets=datasets, known=self.known.merge(sides))
 
-    def describe_overlap(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool = False) -> list[str]:
-        """Return the caveats about a data set's test examples on which models of other data sets have trained.
-
-        `is_excluded` means that its import has kept all trained examples out of the test set. There is then no caveat
-        for an overlap that cannot be counted.
-        """
-        # Forecasts are tested on the latest period, so their overlap follows from the periods, and not from keys.
-        if FORECASTS in index.source:
-            return [LONGER_TEST] if self._had_shorter_test(data, index) else []
-        caveats: list[str] = []
-        if {*self.unreadable} - {index.dataset_id}:
-            caveats.append(UNREADABLE)
-        if self._tests_erased_client(data, index):
-            caveats.append(RESTORED)
-        # Other input settings do no harm if the import has traced its files to their earlier sides, and kept them.
-        if not (is_excluded and TRACED in index.source) and self._had_other_settings(data, index):
-            caveats.append(OTHER_SETTINGS)
-        return caveats + self._describe_trained(data, index, is_excluded=is_excluded)
-
-    def list_other_settings(
-        self, data: ObjectStore, task: str, settings: Mapping[str, Any], clients: Collection[str] | None = None
-    ) -> list[Mapping[str, Any]]:
-        """Return the input settings besides these with which a model has trained; with `clients`, on one of them."""
+    def list_other_settings(self, data: ObjectStore, task: str, settings: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+        """Return the input settings besides these with which a model has trained."""
         others: list[Mapping[str, Any]] = []
         # A task without input settings has no others. `dict.fromkeys` drops repeated ids, and keeps the order.
         for dataset_id in dict.fromkeys(self.datasets) if settings else ():
             earlier = find_dataset(data, task, dataset_id)
-            if earlier is None or earlier.encoding is None or earlier.encoding.input_settings in (settings, *others):
-                continue
-            if clients is None or any(one.client in clients for one in earlier.clients):
+            if earlier and earlier.encoding and earlier.encoding.input_settings not in (settings, *others):
                 others.append(earlier.encoding.input_settings)
         return others
-
-    def _had_shorter_test(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a part of the logs that this data set of forecasts tests on."""
-        tested_whole = set(index.source.get("test_clients", ()))
-        for dataset_id in set(self.datasets):
-            earlier = find_dataset(data, index.task, dataset_id)
-            if earlier is None:
-                continue
-            if _get_share(earlier) < _get_share(index) or any(one.client in tested_whole for one in earlier.clients):
-                return True
-        return False
-
-    def _had_other_settings(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a model has trained on a tested client's files with other input settings.
-
-        Other settings cut other examples from the same files, so their keys do not reveal the overlap.
-        """
-        settings = index.encoding.input_settings if index.encoding else {}
-        return bool(self.list_other_settings(data, index.task, settings, {one.client for one in index.client_tests}))
-
-    def _tests_erased_client(self, data: ObjectStore, index: DataIndex) -> bool:
-        """Return whether a data set tests on a client that was erased from one with another test set.
-
-        An erasure also forgets that client's sides, so only equal checksums of its test examples rule out an overlap.
-        """
-        tested = {one.client: one.sha256 for one in index.client_tests}
-        for dataset_id in set(self.datasets) if tested else ():
-            if (earlier := find_record(data, keys.dataset_index(index.task, dataset_id), DataIndex)) is not None:
-                had = {one.client: one.sha256 for one in earlier.client_tests}
-                if any(tested[client] != had.get(client) for client in earlier.erased if client in tested):
-                    return True
-        return False
-
-    def _describe_trained(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool) -> list[str]:
-        """Return a caveat if models of other data sets have trained on this one's test examples, or may have."""
-        others = set(self.datasets) - {index.dataset_id}
-        if not len(self.known) or not others:
-            return []
-        if (counts := count_trained_tests(data, index, self.known)) is not None:
-            return describe_trained(*counts, "test examples")
-        earlier = (find_dataset(data, index.task, one) for one in others)
-        # The overlap cannot be counted. There is none if all data sets have the same test set.
-        if is_excluded or all(other and other.test.sha256 == index.test.sha256 for other in earlier):
-            return []
-        return [UNCOUNTED]
-
-    def mark_overlap(self, data: ObjectStore, index: DataIndex, *, is_excluded: bool = False) -> DataIndex:
-        """Return a stored data set, with caveats if earlier models have trained on its test examples.
-
-        An index never changes, so the caveats get a new one, with another id and the same objects.
-        """
-        if not (caveats := self.describe_overlap(data, index, is_excluded=is_excluded)):
-            return index
-        changes = {
-            "dataset_id": compute_dataset_id(index.task, {"dataset_id": index.dataset_id, "overlap": caveats}, []),
-            "source": {FIRST_ID: index.dataset_id, **index.source},
-            "earlier_caveats": tuple(caveats),
-        }
-        # The note `KEPT` would contradict the caveat `OTHER_SETTINGS`.
-        if any(has_code(caveat, "other_input_settings") for caveat in caveats):
-            index = index.with_notes([note for note in index.read_notes() if not has_code(note, "sides_kept")])
-        return write_index(data, index.model_copy(update=changes))
-
-
-def describe_trained(trained: int, tested: int, what: str) -> list[str]:
-    """Return the caveat for test examples of which earlier models have trained on some."""
-    if trained:
-        return [
-            f"Models of other imports have trained on {trained:,} of the {tested:,} {what}, "
-            "so they and models that continue them look better than they are: compare versions on new files, "
-            "with `edgetrain evaluate --data`."
-        ]
-    return []
 
 
 def is_same_import(current: DataIndex, first_id: str) -> bool:
@@ -261,7 +135,8 @@ def is_same_import(current: DataIndex, first_id: str) -> bool:
     # These entries of the source mark a data set that was derived from an import: by `data hold-out`, by an erasure, or
     # by added feedback.
     is_changed = not {"held_out", "erased", "feedback"}.isdisjoint(current.source)
-    return not is_changed and current.source.get(FIRST_ID, current.dataset_id) == first_id
+    # One with `earlier_caveats` is imported again, to find which test examples they are about.
+    return not (is_changed or current.earlier_caveats) and current.source.get(FIRST_ID, current.dataset_id) == first_id
 
 
 def update_history(federation: Federation, task: str) -> SideHistory:
@@ -283,7 +158,6 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
     data = federation.data
     uses = sorted(_list_new_uses(federation, task, set(history.uses)))
     known = history.known
-    datasets = [*history.datasets]
     unreadable = list[str]()
     # First try the damaged data sets again, and then add the new uses, the oldest first.
     for dataset_id in history.unreadable:
@@ -292,28 +166,17 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
             unreadable.append(dataset_id)
         else:
             known = known.merge(sides)
+    history = replace(history, known=known, unreadable=tuple(unreadable))
     for use in uses:
         if use.dataset_id is None:
             continue
-        # Consecutive uses of one data set read it only once.
-        if [use.dataset_id] != datasets[-1:] and (index := find_dataset(data, task, use.dataset_id)) is not None:
-            datasets.append(use.dataset_id)
-            if (sides := find_sides(data, index, known, is_trained=True)) is None:
-                unreadable.append(use.dataset_id)
-            else:
-                known = known.merge(sides)
+        history = history.with_dataset(data, task, use.dataset_id)
+        known = history.known
         # Remember how the model encoded its table, so that rows are still recognised after the columns have changed.
         spec = None if use.spec_key is None else find_record(federation.models, use.spec_key, TaskSpec)
         if spec is not None and (columns := spec.preprocessing.get(TABLE_COLUMNS)) and columns not in known.columns:
-            known = replace(known, columns=(columns, *known.columns))
-    return SideHistory(known, tuple(datasets), (*history.uses, *(use.key for use in uses)), tuple(unreadable))
-
-
-def _get_share(index: DataIndex) -> float:
-    """Return the share of each client's examples that an import of forecasts was asked to hold out."""
-    hold_out = index.source.get("hold_out", {})
-    is_default = bool(hold_out.get("together"))
-    return TEST_SHARE if is_default else float(hold_out.get("share", 0))
+            history = replace(history, known=replace(known, columns=(columns, *known.columns)))
+    return replace(history, uses=(*history.uses, *(use.key for use in uses)))
 
 
 def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> bool:

@@ -11,7 +11,7 @@ data set has `index.pictures`, which are COCO files that list its images.
 """
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final, NamedTuple
@@ -27,12 +27,13 @@ from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, VALIDATION, KnownSides, bind_keys, make_entries
 from edgetrain.datasets.holdout.overlap import list_telling_keys
-from edgetrain.datasets.images.copies import fingerprint_pixels
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.inputs.images.copies import fingerprint_pixels
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.sdk.data.dataset_ids import compute_successor_id
+from edgetrain.sdk.data.sampled_tests import HeldOutSample
 from edgetrain.storage.base import ObjectStore, find_record, read_verified
 from edgetrain.tasks.example_identity import Keys, RowIdentifier, hash_rows
 
@@ -49,6 +50,27 @@ class Part(NamedTuple):
     fingerprints: list[bytes]
     sources: Keys | None
 
+    def encode(self) -> bytes:
+        """Return all but the client's name as a safetensors file."""
+        tensors = {
+            "keys": self.keys,
+            "bound": self.owned,
+            "sides": self.sides.astype(np.uint8),
+            "fingerprints": np.array([np.frombuffer(one, np.uint8) for one in self.fingerprints], np.uint8),
+            **({} if self.sources is None else {SOURCES: self.sources}),
+        }
+        return safetensors.numpy.save({name: np.ascontiguousarray(one) for name, one in tensors.items()})
+
+    @classmethod
+    def decode(cls, client: str, body: bytes) -> "Part":
+        """Return the part of a file from `encode`. Raises `DataInvalid` if that is damaged."""
+        try:
+            tensors = safetensors.numpy.load(body)
+            fingerprints = [*map(bytes, tensors["fingerprints"])]
+            return cls(client, tensors["keys"], tensors["bound"], tensors["sides"], fingerprints, tensors.get(SOURCES))
+        except (SafetensorError, KeyError) as error:
+            raise DataInvalid(f"the sides of the examples of {client or 'the test set'} are damaged") from error
+
 
 def find_dataset(data: ObjectStore, task: str, dataset_id: str) -> DataIndex | None:
     """Return a data set, or after erasures its last successor that exists. Return None if there is no such data set."""
@@ -64,63 +86,55 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
     `is_trained` says whether a model has trained on the data set; its training examples are then marked as trained.
     Image files that are `known` are not read again.
     """
-    # Both lists begin with an empty array of the right type, so that they can always be concatenated. `owned` has the
-    # same examples under keys that include their client, for imports in which no client may affect another.
+    try:
+        return collect_sides(read_parts(data, index, known), is_trained=is_trained)
+    except (ObjectNotFound, DataInvalid):
+        return None
+
+
+def collect_sides(parts: Iterable[Part], *, is_trained: bool) -> KnownSides:
+    """Return the sides of a data set's parts, as `find_sides` does."""
+    # Both lists begin with an empty array of the right type, so that they can always be concatenated.
     entries = [KnownSides().entries]
     owned = [KnownSides().owned]
     fingerprints = dict[int, bytes]()
-    try:
-        for client, example_keys, owned_keys, sides, thumbnails, sources in _read_parts(data, index, known):
-            trained = is_trained & (sides == TRAINING)
-            entries.append(make_entries(example_keys, sides, trained, sources))
-            owned_sources = None if sources is None else bind_keys(sources, [client])
-            owned.append(make_entries(owned_keys, sides, trained, owned_sources))
-            # `thumbnails` is empty unless the examples are photographs.
-            fingerprints.update(zip(example_keys.tolist(), thumbnails, strict=False))
-    except (ObjectNotFound, DataInvalid):
-        return None
+    for part in parts:
+        trained = is_trained & (part.sides == TRAINING)
+        entries.append(make_entries(part.keys, part.sides, trained, part.sources))
+        owned_sources = None if part.sources is None else bind_keys(part.sources, [part.client])
+        owned.append(make_entries(part.owned, part.sides, trained, owned_sources))
+        fingerprints.update(zip(part.keys.tolist(), part.fingerprints, strict=False))
     return KnownSides(np.concatenate(entries), fingerprints, owned=np.concatenate(owned))
 
 
-def store_sides(data: ObjectStore, index: DataIndex) -> None:
-    """Store what `find_sides` needs after a data set's deletion.
+def store_sides(data: ObjectStore, index: DataIndex, parts: Iterable[Part] | None = None) -> None:
+    """Store what `find_sides` needs after a data set's deletion. `parts` stand in for its examples.
 
     Each client gets its own object, so that an erasure can delete it. The object of the examples without a client is
     written last. A damaged data set does not get that one, and so stays unreadable.
     """
     common = b""
     with suppress(ObjectNotFound, DataInvalid):
-        for client, example_keys, owned_keys, sides, thumbnails, sources in _read_parts(data, index, KnownSides()):
-            fingerprints = np.array([np.frombuffer(one, np.uint8) for one in thumbnails], np.uint8)
-            tensors = {
-                "keys": example_keys,
-                # Stored objects have the owned keys under this name.
-                "bound": owned_keys,
-                "sides": sides.astype(np.uint8),
-                "fingerprints": fingerprints,
-                **({} if sources is None else {SOURCES: sources}),
-            }
-            body = safetensors.numpy.save({name: np.ascontiguousarray(one) for name, one in tensors.items()})
-            if client:
-                data.put_once(keys.dataset_sides(index.task, index.dataset_id, client), body)
+        for part in read_parts(data, index, KnownSides()) if parts is None else parts:
+            if part.client:
+                data.put_once(keys.dataset_sides(index.task, index.dataset_id, part.client), part.encode())
             else:
-                common = body
+                common = part.encode()
         data.put(keys.dataset_sides(index.task, index.dataset_id), common)
 
 
-def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) -> tuple[int, int] | None:
-    """Return how many test examples of a data set a model has trained on, and the number of all.
-
-    None: they cannot be counted.
-    """
+def read_test(data: ObjectStore, index: DataIndex, known: KnownSides) -> Part:
+    """Return the rows of the common test set, in their order. It has no keys if equal inputs are no sign of a copy."""
+    tensors = _read_tensors(data, index.test)
+    x = tensors["x"]
     if index.pictures is not None:
-        image_keys, _, fingerprints, _ = _identify_images(data, index, index.pictures.test, known)
-        return int(known.find(image_keys, fingerprints)["trained"].sum()), len(image_keys)
-    x = _read_tensors(data, index.test)["x"]
-    # Rows are recognised by their hashes, which prove nothing if different examples often have equal inputs.
-    if index.has_recurring_inputs or not len(list_telling_keys(x, count_examples(index))):
-        return None
-    return int(find_trained(known, x, count_examples(index)).sum()), len(x)
+        image_keys, fingerprints = _identify_test_images(data, index, known)
+    elif index.source.get("kind") == IMAGE_FOLDERS:
+        image_keys, fingerprints = hash_rows(x), [*map(fingerprint_pixels, x)]
+    else:
+        image_keys, fingerprints = list_telling_keys(x, count_examples(index), may_recur=index.has_recurring_inputs), []
+    sources = tensors[SOURCES].view(np.uint64) if SOURCES in tensors else None
+    return Part("", image_keys, image_keys, np.full(len(x), TEST), fingerprints, sources)
 
 
 def find_trained(known: KnownSides, x: Array, examples: int) -> Array:
@@ -142,7 +156,8 @@ def compute_test_share(index: DataIndex) -> float:
     return sum(one.num_examples for one in index.client_tests) / count_examples(index)
 
 
-def _read_parts(data: ObjectStore, index: DataIndex, known: KnownSides) -> Iterator[Part]:
+def read_parts(data: ObjectStore, index: DataIndex, known: KnownSides) -> Iterator[Part]:
+    """Yield the examples of each client. Image files that are `known` are not read again."""
     if index.deleted_at is not None:
         return _read_stored_sides(data, index)
     return _read_images(data, index, known) if index.pictures else _read_rows(data, index)
@@ -152,13 +167,8 @@ def _read_stored_sides(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
     matches = map(keys.CLIENT_DATA.fullmatch, data.keys(keys.dataset_sides_prefix(index.task, index.dataset_id)))
     # The empty name stands for the examples without a client. That object is empty if there are none.
     for client in (*(key["client"] for key in matches if key and key["client"] not in index.erased), ""):
-        if body := data.get(key := keys.dataset_sides(index.task, index.dataset_id, client)):
-            try:
-                tensors = safetensors.numpy.load(body)
-            except SafetensorError as error:
-                raise DataInvalid(f"{key} is damaged") from error
-            fingerprints = [*map(bytes, tensors["fingerprints"])]
-            yield Part(client, tensors["keys"], tensors["bound"], tensors["sides"], fingerprints, tensors.get(SOURCES))
+        if body := data.get(keys.dataset_sides(index.task, index.dataset_id, client)):
+            yield Part.decode(client, body)
 
 
 def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
@@ -231,6 +241,19 @@ def _identify_images(
             [] if is_generated else [*pool.map(fingerprint, image_keys, names)],
             [image.get(SOURCES) for image in images],
         )
+
+
+def _identify_test_images(data: ObjectStore, index: DataIndex, known: KnownSides) -> tuple[Keys, list[bytes]]:
+    """Return the keys and fingerprints of a detector's test images, in the order of the common test set."""
+    assert index.pictures is not None  # noqa: S101
+    image_keys, owners, fingerprints, _ = _identify_images(data, index, index.pictures.test, known)
+    # The sample follows from the seed and the clients' numbers of images, so it is drawn again from their positions.
+    sample = HeldOutSample(index.test_examples, index.source["seed"])
+    for owner in dict.fromkeys(owners):
+        positions = np.flatnonzero(np.array(owners) == owner)
+        sample.add(owner, positions, positions)
+    rows = sample.arrays()[0]
+    return image_keys[rows], [fingerprints[row] for row in rows] if fingerprints else []
 
 
 def _read_tensors(data: ObjectStore, file: ClientData | FileEntry) -> Mapping[str, Array]:

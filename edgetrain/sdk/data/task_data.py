@@ -10,7 +10,7 @@ keeps its side, so that a published version is not tested on examples that it ha
 
 import hashlib
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import lru_cache
 from math import prod
 from typing import Any, Final
@@ -22,7 +22,11 @@ from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
 from edgetrain.contracts.datasets import MOSTLY_ZERO
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
-from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared, hash_examples
+from edgetrain.datasets.holdout.overlap import (
+    find_shared_rows,
+    hash_examples,
+    leave_out_copies,
+)
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import Rows
 from edgetrain.errors import DataInvalid, DataNotFound, UsageError
@@ -31,6 +35,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import count_labels, derive_encoding, select_client_counts, serialise_data_settings
 from edgetrain.sdk.data.side_history import update_history
+from edgetrain.sdk.data.trained_tests import store_marked
 from edgetrain.server.state.current_task import write_index
 from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_pieces
 from edgetrain.tasks.base import Examples, Task
@@ -97,9 +102,10 @@ def store_split(
     # The test set was drawn from the examples, and not given by the task, so the sides of earlier imports apply.
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
-    # Test examples that also occur among the training examples are reported in the index.
-    shared = count_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
-    notes, caveats = describe_shared(shared, len(examples.test_y))
+    shared = find_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
+    left_out, notes, caveats = leave_out_copies(shared)
+    if left_out.any():
+        examples = replace(examples, test_x=examples.test_x[~left_out], test_y=examples.test_y[~left_out])
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
@@ -134,8 +140,7 @@ def store_split(
         notes=tuple(notes),
         caveats=tuple(caveats),
     )
-    # If earlier models have trained on these test examples, the result is a second index, with caveats and another id.
-    return history.mark_overlap(federation.data, store_index(federation.data, index))
+    return store_marked(federation, store_index(federation.data, index), history)
 
 
 def _keep_sides(examples: Examples, known: KnownSides) -> Examples:

@@ -25,6 +25,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.version_interfaces import find_change, find_live
+from edgetrain.server.validation.new_tests import NotComparable
 from edgetrain.storage.base import read_record, read_verified
 
 
@@ -51,6 +52,12 @@ def compare_on_same_data(
     try:
         index = read_record(federation.data, keys.dataset_index(new.task, dataset), DataIndex)
         examples = read_verified(federation.data, index.test.key, index.test.sha256)
+        # An import records what earlier models have trained on. For a later one, that has to be found now.
+        if other.version > owner.version:
+            from edgetrain.sdk.data.side_history import read_history
+            from edgetrain.sdk.data.trained_tests import mark_trained_tests
+
+            index = mark_trained_tests(federation, index, read_history(federation, new.task))
     except ObjectNotFound:
         note(f"The test set of version {owner.version} was deleted, so version {other.version} is not measured on it.")
         return published
@@ -60,7 +67,8 @@ def compare_on_same_data(
             from edgetrain.server.comparison.on_test_set import measure_both
 
             of_owner, measured = measure_both(federation.models, owner, other, examples, index)
-    except (DataInvalid, ObjectNotFound) as error:  # a damaged version must not prevent its own replacement
+    # A damaged version must not prevent its own replacement.
+    except (DataInvalid, ObjectNotFound, NotComparable) as error:
         note(f"The versions are not measured on the same examples: {error}.")
         return published
     if measured.obstacle is not None:
@@ -71,14 +79,6 @@ def compare_on_same_data(
         return published
     of_other = measured.metrics
     caveats = measured.caveats
-    # The other version may have been trained on examples of this test set. If it is the earlier one, the import has
-    # recorded that in `earlier_caveats`. If it is the later one, the overlap has to be found now.
-    if other.version > owner.version:
-        from edgetrain.sdk.data.side_history import read_history
-
-        caveats += tuple(read_history(federation, new.task).describe_overlap(federation.data, index))
-    else:
-        caveats += index.earlier_caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
     # Only the owner's published intervals belong to this test set.
     chance = explain_published_chance(owner, of_owner, of_other, measured.margin)

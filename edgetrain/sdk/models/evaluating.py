@@ -38,12 +38,12 @@ from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.holdout.new_sources import select_examples
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import Folder, FolderOptions, load_source_module, open_folder
 from edgetrain.datasets.options import detect_format
 from edgetrain.datasets.own_reading import read_own
-from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
@@ -77,7 +77,7 @@ from edgetrain.sdk.models.folder_checks import FOR_EVALUATIONS, check_model_file
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES, find_version_folder
-from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
+from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainedExamples
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.comparison.on_test_set import NotComparable, measure_by_names
 from edgetrain.server.state.trainer_files import delivery_from
@@ -118,9 +118,7 @@ def evaluate(
     folder = from_home(model)
     version = find_version_folder(folder)
     check_model_files(version, FOR_EVALUATIONS)
-    # A saved simulation may have the objects of its buckets, which show what the model was trained on.
-    buckets = folder / "data", folder / BUCKET
-    trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
+    trained = TrainedExamples.read_saved(folder, version)
     labelled = attach_options(data, options)
     # This wraps the one evaluation in a document. The check of `model.onnx` is already among its caveats.
     return join_evaluations(evaluate_folder(version, labelled, folder, trained=trained, thresholds=thresholds)[0])
@@ -131,7 +129,7 @@ def evaluate_folder(
     data: LabelledLike,
     exported: Path | Exporter,
     trainer_file: Path | None = None,
-    trained: TrainingData | None = None,
+    trained: TrainedExamples | None = None,
     related: Sequence[TaskSpec] = (),
     thresholds: ThresholdsLike | None = None,
 ) -> tuple[Evaluation, OnnxCheck | None, SourcedAnswers | None]:
@@ -142,7 +140,7 @@ def evaluate_folder(
         data: The labelled examples.
         exported: For a trainer: the folder that may have its `model.onnx`, or the exporter of a deployment's version.
         trainer_file: The trainer's file, if the user has named it.
-        trained: The version's training data, to notice examples on which it has trained.
+        trained: What the version has trained on. Such examples are left out.
         related: The specs of the versions that are compared. The examples are labelled as for the first of them, and
             may also have classes of the others.
         thresholds: Thresholds that replace the version's own.
@@ -173,10 +171,9 @@ def evaluate_folder(
         published = None  # it was measured with the version's own thresholds, and so is not comparable
     onnx_check = None
     measured = None
-    # The readers below append what they have read, for the search for trained examples at the end.
-    parts = list[ClientPart]()
+    trained = trained or TrainedExamples()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
-        labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
+        labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, trained)
         # For windows of logs, the histograms of the version's test examples can reveal a wrong unit or sign.
         if find_kind(spec) is LOGS and (folder / keys.REFERENCE_FILE).is_file():
             notes += _note_outliers(spec, parse_record(read(keys.REFERENCE_FILE), keys.REFERENCE_FILE, Reference), x)
@@ -199,7 +196,7 @@ def evaluate_folder(
         # A program from a changed trainer's file has the task's thresholds, but those chosen above have to apply.
         program.spec = program.spec.with_thresholds(spec.thresholds)
         weights = decode_as_views(read(keys.WEIGHTS_FILE))
-        labelled, tested, notes, clients = _read_for_program(program, related, data, parts)
+        labelled, tested, notes, clients = _read_for_program(program, related, data, trained)
         # The score from which a detection counts. Other kinds of tasks ignore it.
         min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE
         # With the version's own classes, the program measures itself. Otherwise only its answers are taken, and are
@@ -222,16 +219,14 @@ def evaluate_folder(
                 measure_with = partial(_measure_other_labels, program, weights, labelled, x, y, min_score, clients)
                 measured = measure_by_names(measure_with, version, spec, labelled)
             metrics, quality, examples = _summarize(measured, labelled, y, clients)
-    overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
-    quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
+    quality = add_caveats(quality, trained.describe()).model_copy(update={"tested_by": "files"})
     # The readers also serve imports. Their note that files with a test set's name are trained on does not apply here.
     notes = [note for note in notes if not has_code(note, "trained_on_test_names")]
     learner = None if manifest is None else manifest.lineage.get("learner")
     evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )
-    # None means that it is unknown whether the version was trained on these examples; an empty list, that it was not.
-    if overlap is None:
+    if not trained.is_checked:
         verdict = evaluation.verdict.model_copy(update={"summary": f"{evaluation.verdict.summary} {UNCHECKED}"})
         evaluation = evaluation.model_copy(update={"verdict": verdict})
     return evaluation, onnx_check, None if measured is None else measured.sourced
@@ -244,7 +239,7 @@ def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tupl
 
 
 def _read_with_related_labels(
-    own: TaskSpec, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
+    own: TaskSpec, related: Sequence[TaskSpec], data: LabelledLike, trained: TrainedExamples
 ) -> tuple[TaskSpec, Array, Array, list[str], list[str]]:
     """Read the examples with the classes of all compared versions.
 
@@ -254,7 +249,7 @@ def _read_with_related_labels(
     alike = (one for one in (*related, own) if (one.kind, one.steps) == (own.kind, own.steps))
     first, *others = [one for one in alike if not one.reads_own_data]
     spec = _merge_labels(own, first, others)
-    x, y, notes, clients = _read_examples(spec, data, read)
+    x, y, notes, clients = _read_examples(spec, data, trained)
     spec, y = _drop_absent_classes(spec, y, len(first.labels))
     return spec, x, y, notes, clients
 
@@ -377,7 +372,7 @@ def _read_onnx(exported: Path | Exporter, weights: Mapping[str, Array]) -> Mappi
 
 
 def _read_for_program(
-    program: Program, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
+    program: Program, related: Sequence[TaskSpec], data: LabelledLike, trained: TrainedExamples
 ) -> tuple[TaskSpec, Examples, list[str], list[str]]:
     """Read the examples in the form that a program takes. A trainer with `read` reads them itself.
 
@@ -385,7 +380,7 @@ def _read_for_program(
     """
     spec = program.spec
     if not (isinstance(program, SelfTrainingProgram) and spec.reads_own_data):
-        labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, read)
+        labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, trained)
         return labelled, (x, {spec.y[0].name: y}), notes, clients
     if not isinstance(data, str | PathLike):
         raise UsageError(f"task {spec.task} reads its own data: expected --data with the folder for its read")
@@ -400,12 +395,12 @@ def _read_for_program(
 
 
 def _read_examples(
-    spec: TaskSpec, data: LabelledLike, read: list[ClientPart]
+    spec: TaskSpec, data: LabelledLike, trained: TrainedExamples
 ) -> tuple[Array, Array, list[str], list[str]]:
     """Return `(x, y, notes, clients)`, with the examples encoded as the version's training data were.
 
-    Only one split is used: the test part if the files have one, or else their validation part, or else all. Its parts
-    are appended to `read`. `clients` has the client of each example, and is empty if there is only one.
+    Only one split is used: the test part if the files have one, or else their validation part, or else all. What is
+    `trained` is left out. `clients` has the client of each example, and is empty if there is only one.
     """
     # The readers need a task, so `make_reader_task` builds one without a model from the spec. With a `validation_share`
     # of 0, they set none of a detector's images aside.
@@ -420,13 +415,15 @@ def _read_examples(
     splits = {part.split for part in parts}
     chosen = next(split for split in ("test", "validation", "train") if split in splits)
     unused = sum(len(part.y) for part in parts if part.split != chosen)
-    read += [part for part in parts if part.split == chosen]
-    x = np.concatenate([part.x[:] for part in read])
-    y = np.concatenate([part.y for part in read])
+    read = [part for part in parts if part.split == chosen]
     # All files were read as one owner's. `origins` has the runs of rows with the clients that an import would give them
     # to.
     names, counts = zip(*(source.origins.get(chosen) or [(part.client, len(part.y)) for part in read]), strict=True)
-    clients = np.repeat(np.array(names, object), counts).tolist() if len({*names}) > 1 else []
+    is_new = trained.select_new(read)
+    clients = np.repeat(np.array(names, object), counts)[is_new].tolist() if len({*names}) > 1 else []
+    read = [*map(select_examples, read, np.split(is_new, np.cumsum([len(part.y) for part in read[:-1]], dtype=int)))]
+    x = np.concatenate([part.x[:] for part in read])
+    y = np.concatenate([part.y for part in read])
     notes = [*source.notes]
     if unused:
         notes.append(_name_unused(unused))
@@ -479,7 +476,8 @@ def _open(data: LabelledLike, task: Task) -> Folder:
     # Files in the format LEAF name their clients themselves.
     folder = open_named_data(options, owner=OWNER if options.leaf is None else None, task=task, frames=frames)
     check_kind_options(options, folder.choose_kind(task), "csv" if frames else str(options.source()), task)
-    measuring = replace(folder.options, hold_out=NO_HOLD_OUT, validates=False, trains=False)
+    hold_out = replace(NO_HOLD_OUT, sources=options.sources)
+    measuring = replace(folder.options, hold_out=hold_out, validates=False, trains=False)
     return Folder(folder.path, measuring, folder.frames)
 
 

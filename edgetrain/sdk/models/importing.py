@@ -20,7 +20,7 @@ from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
-from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
+from edgetrain.contracts.versions import HAS_EXAMPLE_HASHES, SIMULATED_PRIVACY, SIMULATION
 from edgetrain.errors import DataInvalid, SelfTestFailed, UsageError
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.privacy.example_origins import EXAMPLE_USES
@@ -28,12 +28,17 @@ from edgetrain.federated.privacy.origins import EPSILONS, PRIVACY
 from edgetrain.ids import is_id
 from edgetrain.models.evaluation.verdicts import is_private, verdict_on
 from edgetrain.models.inference.self_test import load_tested
+from edgetrain.sdk.data.side_history import SideHistory
+from edgetrain.sdk.data.task_data import make_current
+from edgetrain.sdk.data.trained_tests import describe_trained_tests, store_marked
 from edgetrain.sdk.models.documents import PretrainedDocument
+from edgetrain.sdk.models.example_hashes import ExampleHashes, name_hashes_file
 from edgetrain.sdk.models.saved_files import BUCKET
 from edgetrain.sdk.models.sources import open_saved_folder
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.session import Session
 from edgetrain.server.setup.pretrained import store_version_file
+from edgetrain.server.state.current_task import find_index
 from edgetrain.server.state.deleted_versions import read_deletion_time
 from edgetrain.server.state.trainer_files import delivery_from, store_files
 from edgetrain.storage.base import find_record, write_record
@@ -72,6 +77,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         names = (*(entry.name for entry in saved.files), keys.ARCHITECTURE_FILE)
         files = {one: body for one in names if (body := model.read(one)) is not None}
     lineage = _describe_origin(saved)
+    lineage |= _record_examples(session, task, folder, saved)
     if task != saved.task:
         files[keys.SPEC_FILE] = (spec.model_dump_json(indent=2) + "\n").encode()
         lineage.pop("program_id", None)  # it is a checksum that includes the name
@@ -160,6 +166,31 @@ def _describe_origin(saved: Manifest) -> dict[str, Any]:
     if is_private(saved):
         lineage[SIMULATED_PRIVACY] = {name: saved.lineage[name] for name in EPSILONS if name in saved.lineage}
     return lineage
+
+
+def _record_examples(session: Session, task: str, folder: Path, saved: Manifest) -> dict[str, Any]:
+    """Store what a simulation has trained on, and enter it in the task's data. Return entries for its lineage."""
+    federation = session.federation
+    data = federation.data
+    dataset_id = saved.lineage.get("dataset_id")
+    if (hashes := ExampleHashes.find(folder)) is not None:
+        hashes.store(data, task)
+        dataset_id = hashes.index.dataset_id
+    # Without hashes, only an import of the same files with the same options shows its examples.
+    if dataset_id is None or data.find(keys.dataset_index(task, dataset_id)) is None:
+        session.reporter.note(
+            f"{name_hashes_file(folder)} does not show what the model has trained on, so on imported data it is "
+            "comparable only if they are the simulation's, with its options and seed."
+        )
+        return {}
+    # This comes before the version exists, so that nobody can measure it on what it knows.
+    if (current := find_index(data, task)) is not None:
+        marked = store_marked(federation, current, SideHistory().with_dataset(data, task, dataset_id))
+        if marked != current:
+            make_current(data, marked)
+            for sentence in describe_trained_tests(marked):
+                session.reporter.note(sentence)
+    return {"dataset_id": dataset_id, HAS_EXAMPLE_HASHES: True}
 
 
 def _claim_version(session: Session, task: str, source: str, files: Mapping[str, bytes]) -> int:

@@ -19,6 +19,7 @@ from edgetrain.contracts.personal_choice import Choice
 from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
+    from edgetrain.sdk.models.example_hashes import ExampleHashes
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.int8_images import Images
 
@@ -48,6 +49,7 @@ class ModelSource:
         client: For a personal model: its client's id.
         shared_manifest: The manifest of the version, which describes the shared weights.
         clients: By client, the personal models that are saved beside this one.
+        hashes: Those of a simulation's examples, which are saved beside its shared model.
     """
 
     stage: Callable[[Path], object]
@@ -58,3 +60,4 @@ class ModelSource:
     client: str | None = None
     shared_manifest: Manifest | None = None
     clients: Mapping[str, "ModelSource"] = field(default_factory=dict)
+    hashes: "ExampleHashes | None" = None

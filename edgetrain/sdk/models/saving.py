@@ -102,6 +102,8 @@ def save_model(source: ModelSource, folder: Path, wanted: Format) -> Saved:
         if (update.staged / keys.CLIENT_FILE).is_file() and not (folder / keys.CLIENT_FILE).is_file():
             client_folders.check_outside_shared(folder)
     failure = saved.failure
+    if wanted.name != "int8":
+        save_hashes(source, folder)
     if has_clients:
         failure = save_clients(source, folder) or failure
     elif moved is not None:
@@ -109,6 +111,15 @@ def save_model(source: ModelSource, folder: Path, wanted: Format) -> Saved:
     if failure is not None:
         raise failure
     return saved
+
+
+def save_hashes(source: ModelSource, folder: Path) -> None:
+    """Write the hashes of a simulation's examples beside its folder. A failure is only noted: the model is saved."""
+    if source.hashes is not None and source.client is None:
+        try:
+            source.hashes.save(folder)
+        except UsageError as error:
+            source.note(f"A deployment will not know what the model has trained on, because {error}.")
 
 
 def save_clients(source: ModelSource, shared: Path) -> TaskInvalid | None:

@@ -1,99 +1,157 @@
-"""Count the examples of an evaluation on which the measured version was trained.
+"""Leave out of an evaluation on files the examples on which a version, or one that it continues, has trained (ADR 61).
 
-A model looks better than it is on such examples. The *sides* of a data set say, by a hash of each example, whether it
-was for training or for testing (`sdk/data/stored_sides.py`). The evaluation's examples are looked up in them.
+The *sides* of a data set say, by a hash of each example and source, whether it was for training
+(`sdk/data/stored_sides.py`). A hash is *telling* if an equal input indicates a copy. That is not so in data with few
+possible inputs, where equal rows occur by chance. This depends on the size of the data set.
 
-A `ClientPart` has one client's examples of the evaluation: inputs `x`, labels `y`, and `pictures` if they are image
-files. A hash is *telling* if an equal input indicates a copy. That is not so in data with few possible inputs, where
-equal rows occur by chance. This depends on the size of the data set, which is why `len(known)` is passed.
+A user who names files vouches for them as far as they cannot be checked, and the verdict then says so.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, Self
 
 import numpy as np
 from botocore.exceptions import ClientError
 
 from edgetrain import keys, limits
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, Manifest
+from edgetrain.contracts.datasets import are_enough, describe_new_examples
 from edgetrain.datasets.holdout.image_sides import identify_file
-from edgetrain.datasets.holdout.known_sides import KnownSides
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import list_telling_keys
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.sdk.data.stored_sides import count_examples, find_dataset, find_sides, find_trained
-from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.errors import UsageError
+from edgetrain.sdk.data.stored_sides import collect_sides, count_examples, find_dataset, find_sides, find_trained
+from edgetrain.sdk.data.trained_tests import tests_later
+from edgetrain.sdk.models.example_hashes import ExampleHashes
+from edgetrain.sdk.models.saved_files import BUCKET
+from edgetrain.server.validation.new_tests import list_ancestors
+from edgetrain.storage.base import ObjectStore, parse_record
 from edgetrain.storage.failures import code_of
+from edgetrain.storage.folder import FolderStore
+from edgetrain.tasks.example_identity import Mask
 
-#: Larger training data are not downloaded for this count.
+#: Larger training data are not downloaded for this check.
 MAX_BYTES: Final = 2048 * limits.MIB
 UNCHECKED: Final = "This holds only if the model was not trained on these files, which could not be checked."
 
 
-@dataclass(frozen=True)
-class TrainingData:
-    """The buckets of the deployment or the simulation that has trained a version."""
+@dataclass
+class TrainedExamples:
+    """What a version has trained on, for one evaluation.
 
-    data: ObjectStore
-    models: ObjectStore
+    Attributes:
+        known: The sides of the data sets that could be read.
+        indexes: Those data sets.
+        is_complete: Whether the version has learned from no others.
+        left_out: The examples that `select_new` has left out. Before, those that a compared version knows.
+        is_checked: Whether `select_new` could have recognised every trained example.
+    """
 
-    def describe_overlap(self, version: Manifest, parts: Sequence[ClientPart]) -> list[str] | None:
-        """Return a caveat if a version, or one that it continues, was trained on some of these examples.
+    known: KnownSides = NOTHING_KNOWN
+    indexes: Sequence[DataIndex] = ()
+    is_complete: bool = False
+    left_out: Mask = field(default_factory=lambda: np.zeros(0, np.bool_))
+    is_checked: bool = False
 
-        The list is empty if it certainly was not, and the result is None if that cannot be known.
-        """
+    @classmethod
+    def read(cls, data: ObjectStore, models: ObjectStore, version: Manifest) -> Self:
+        """Read them from the buckets of a deployment or a simulation, as far as that is allowed."""
         try:
-            known, is_complete = self._read_sides(version)
+            return cls._read_sides(data, [version, *list_ancestors(version, models.get)], version.task)
         except ClientError as error:
             if code_of(error) not in ("AccessDenied", "403"):
                 raise
-            return None
-        if trained := sum(_count_trained(known, part) for part in parts if len(known)):
-            return [
-                f"Version {version.version} was trained on {trained:,} of these {sum(len(part.y) for part in parts):,} "
-                "examples, so it looks better than it is: measure it on new files."
-            ]
-        # Finding no match proves something only if each part has examples that could have been recognised: image files,
-        # or inputs that are distinctive enough.
-        are_telling = (part.pictures or len(list_telling_keys(part.x[:], len(known))) for part in parts)
-        return [] if is_complete and all(are_telling) else None
+            return cls()
 
-    def _read_sides(self, version: Manifest) -> tuple[KnownSides, bool]:
-        """Return the sides of the imported examples behind a version, and whether it has learned from no others."""
-        # The chain of base versions. It ends in None if a manifest is missing, and then the result is not complete.
-        versions: list[Manifest | None] = [version]
-        while versions[-1] is not None and (base := versions[-1].lineage.get("base_version")) is not None:
-            versions.append(find_record(self.models, keys.model_file(version.task, base, keys.MANIFEST_FILE), Manifest))
-        known = KnownSides()
+    @classmethod
+    def read_saved(cls, folder: Path, version: Path) -> Self:
+        """Read those of a saved simulation: from the hashes beside its folder, or from the buckets in it.
+
+        `version` is the folder with the version's files.
+        """
+        if (hashes := ExampleHashes.find(folder)) is not None:
+            known = NOTHING_KNOWN.merge(collect_sides(hashes.parts, is_trained=True))
+            return cls(known, [hashes.index], is_complete=True)
+        data, models, manifest = folder / "data", folder / BUCKET, version / keys.MANIFEST_FILE
+        if not (data.is_dir() and models.is_dir() and manifest.is_file()):
+            return cls()
+        return cls.read(
+            FolderStore(data), FolderStore(models), parse_record(manifest.read_bytes(), manifest.name, Manifest)
+        )
+
+    @classmethod
+    def _read_sides(cls, data: ObjectStore, versions: Sequence[Manifest | None], task: str) -> Self:
+        known = NOTHING_KNOWN
+        indexes = []
         # Examples at sites were never imported, so they have no sides.
         is_complete = not any(one and "sites" in one.lineage for one in versions)
         for dataset_id in {None if one is None else one.lineage.get("dataset_id") for one in versions}:
-            index = None if dataset_id is None else find_dataset(self.data, version.task, dataset_id)
-            sides = None
-            if index is not None and _can_be_searched(index):
-                # `is_trained` marks the training side as trained on. `known` spares reading image files again.
-                sides = find_sides(self.data, index, known, is_trained=True)
-                # After an erasure, a successor stands for the data set, and lacks examples on which the version was
-                # trained.
-                is_complete &= index.dataset_id == dataset_id and not index.erased
-            if sides is None:
+            index = None if dataset_id is None else find_dataset(data, task, dataset_id)
+            if (
+                index is None
+                or not _is_small(index)
+                or (sides := find_sides(data, index, known, is_trained=True)) is None
+            ):
                 is_complete = False
-            else:
-                known = known.merge(sides)
-        return known, is_complete
+                continue
+            # After an erasure, a successor stands for the data set, and lacks examples that the version knows.
+            is_complete &= index.dataset_id == dataset_id and not index.erased
+            known = known.merge(sides)
+            indexes.append(index)
+        return cls(known, indexes, is_complete)
+
+    def select_new(self, parts: Sequence[ClientPart]) -> Mask:
+        """Return which examples of the parts count, in their order.
+
+        Raises:
+            UsageError: too few are new.
+        """
+        found = [self._find_examples(part) for part in parts]
+        self.is_checked = self.is_complete and all(one is not None for one in found)
+        trained = np.concatenate(
+            [np.zeros(len(part.y), np.bool_) if one is None else one for part, one in zip(parts, found, strict=True)]
+        )
+        remedy = "measure it on new files"
+        # A model that was tested on later examples is meant for the sources that it knows.
+        if parts[0].sources is not None and not any(map(tests_later, self.indexes)):
+            sources = np.concatenate([part.sources for part in parts if part.sources is not None])
+            if are_enough(np.count_nonzero(~trained), len(trained)):
+                remedy += f", or give {option('sources', 'none')} if it is meant for the sources that it knows"
+            trained = np.isin(sources, sources[trained]) | self.known.find(sources.view(np.uint64))["trained"]
+        # Versions that cut other examples from the files cannot be measured on the same ones.
+        self.left_out = trained | self.left_out if len(self.left_out) == len(trained) else trained
+        if not are_enough(np.count_nonzero(~self.left_out), len(trained)):
+            raise UsageError(
+                f"no figure can be stated, because a measured version has trained on {self.left_out.sum():,} of these "
+                f"{len(trained):,} examples, or on their sources: {remedy}"
+            )
+        return ~self.left_out
+
+    def describe(self) -> list[str]:
+        """Return the line that says how many examples count, if `select_new` has left out any."""
+        return [describe_new_examples(int((~self.left_out).sum()), len(self.left_out))] if self.left_out.any() else []
+
+    def _find_examples(self, part: ClientPart) -> Mask | None:
+        """Return which examples of a part were trained on, or None if they cannot be recognised."""
+        if not len(self.known):
+            return None
+        if part.pictures:
+            # Images are recognised by their files, and not by their encoded pixels.
+            found, fingerprints = zip(*(identify_file(image.read()) for image in part.pictures), strict=True)
+            return np.asarray(self.known.find(np.array(found, np.uint64), fingerprints)["trained"])
+        x = part.x[:]
+        examples = max(map(count_examples, self.indexes))
+        may_recur = any(index.has_recurring_inputs for index in self.indexes)
+        return (
+            find_trained(self.known, x, examples) if len(list_telling_keys(x, examples, may_recur=may_recur)) else None
+        )
 
 
-def _can_be_searched(index: DataIndex) -> bool:
-    """Return whether a data set is small enough to be read, and its examples can be recognised by their inputs."""
+def _is_small(index: DataIndex) -> bool:
+    """Return whether a data set is small enough to be read. Of a deleted one, only the sides are read."""
     # The bytes of all examples are estimated by those of the test set, with the division multiplied out.
-    is_small = index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples
-    # Inputs recur in data such as those of forecasts, where equal inputs at different times are not copies.
-    return is_small and not index.has_recurring_inputs
-
-
-def _count_trained(known: KnownSides, part: ClientPart) -> int:
-    if not part.pictures:
-        return int(find_trained(known, part.x[:], len(known)).sum())
-    # Images are recognised by their files, and not by their encoded pixels.
-    found, fingerprints = zip(*(identify_file(image.read()) for image in part.pictures), strict=True)
-    return int(known.find(np.array(found, np.uint64), fingerprints)["trained"].sum())
+    return index.deleted_at is not None or index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples

@@ -10,6 +10,7 @@ buckets and state table.
 
 import tempfile
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -44,6 +45,7 @@ from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from edgetrain.models.runtime.metrics.paired import SourcedAnswers
+    from edgetrain.sdk.models.trained_examples import TrainedExamples
 
 
 def evaluate_versions(
@@ -83,20 +85,31 @@ def evaluate_versions(
         thresholds = name_chosen_thresholds(spec, thresholds, find_rare_class(manifests[0]))
         where = {**where, "thresholds": thresholds}
     if data is None:
-        # The second version is checked first, too, so that a refusal comes before any measurement.
-        for manifest in manifests[1:]:
-            check_evaluation(session.federation, _make_input(session, manifest, where))
-        return join_evaluations(*(_evaluate_in_run(session, manifest, where) for manifest in manifests))
+        places = [where] * len(manifests)
+        if len(manifests) > 1:
+            # The second version is checked first, too, so that a refusal comes before any measurement.
+            check_evaluation(session.federation, second := _make_input(session, manifests[1], where))
+            if not parse_input(second).devices:
+                places = [{**where, "compared_with": other.version} for other in reversed(manifests)]
+        return join_evaluations(*map(partial(_evaluate_in_run, session), manifests, places))
+    # Only measuring on this machine needs this module, so a measurement by a run does not import it.
+    from edgetrain.sdk.models.trained_examples import TrainedExamples
+
     # The examples are labelled as for the first of these, and may also have classes of the others.
     related = _read_specs(session.federation.models, manifests)
-    (first, answers), *others = (
-        _evaluate_here(session, manifest, task, data, related, thresholds) for manifest in manifests
-    )
-    if not others:
+    measure = partial(_evaluate_here, session, task=task, data=data, related=related, thresholds=thresholds)
+    trained = [TrainedExamples.read(session.federation.data, session.federation.models, one) for one in manifests]
+    first, answers = measure(manifests[0], trained[0])
+    if len(manifests) == 1:
         return join_evaluations(first)
+    # Each version encodes the examples in its own way, so only its measurement shows which of them it knows.
+    trained[1].left_out = trained[0].left_out
+    second, other_answers = measure(manifests[1], trained[1])
+    if trained[1].left_out.sum() > trained[0].left_out.sum():
+        trained[0].left_out = trained[1].left_out
+        first, answers = measure(manifests[0], trained[0])
     from edgetrain.models.runtime.metrics.paired import measure_margin
 
-    second, other_answers = others[0]
     return join_evaluations(first, second, measure_margin(answers, other_answers))
 
 
@@ -123,6 +136,7 @@ def _read_specs(models: ObjectStore, manifests: Sequence[Manifest]) -> list[Task
 def _evaluate_here(
     session: Session,
     manifest: Manifest,
+    trained: "TrainedExamples",
     task: str | Path,
     data: LabelledLike,
     related: Sequence[TaskSpec],
@@ -137,12 +151,10 @@ def _evaluate_here(
     from edgetrain.sdk.models.evaluating import evaluate_folder
     from edgetrain.sdk.models.exports import open_exporter
     from edgetrain.sdk.models.onnx_records import store_onnx_check
-    from edgetrain.sdk.models.trained_examples import TrainingData
     from edgetrain.tasks.files.loading import is_file
 
-    # With `trained`, the evaluation notices examples on which the version was trained. `file` is the trainer's file if
-    # the user has named it. The `exporter` provides a trainer's `model.onnx`; without one, it is sought in the folder.
-    trained = TrainingData(session.federation.data, session.federation.models)
+    # `file` is the trainer's file if the user has named it. The `exporter` provides a trainer's `model.onnx`; without
+    # one, it is sought in the folder.
     file = from_home(task) if is_file(format_task_argument(task)) else None
     exporter = open_exporter(session, manifest, format_task_argument(task)) if manifest.has_trainer else None
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:

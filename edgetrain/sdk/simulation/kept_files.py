@@ -40,7 +40,7 @@ from edgetrain.sdk.models.saved_files import (
     find_own_files,
     update_model_folder,
 )
-from edgetrain.sdk.models.saving import Format, describe_move, save_clients, stage_model
+from edgetrain.sdk.models.saving import Format, describe_move, save_clients, save_hashes, stage_model
 from edgetrain.sdk.models.sources import find_architecture, personalize, stage_named_files
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.runs.personal_models import PersonalModels
@@ -258,6 +258,7 @@ def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | Key
     except KeyboardInterrupt as interrupt:
         source.note(f"Saving to {folder.path} was interrupted. {_rescue_results(source)}")
         return interrupt
+    save_hashes(source, folder.path)
     if moved is not None:
         source.note(describe_move(folder.path, moved))
     return None

@@ -43,9 +43,9 @@ def list_closing_notes(result: Result, task: Task, spec: TaskSpec, index: DataIn
     if verdict is not None:
         yield from verdict.sentences()
     # `list_caveats` may add one to `caveats`, about testing only on clients that the model has trained on. A verdict
-    # that also has results for held-out folds of clients does not need it. None means that there is no base version.
+    # that also has results for held-out folds of clients does not need it.
     has_folds = verdict is not None and verdict.new_clients is not None
-    for caveat in index.caveats if has_folds else index.list_caveats(None):
+    for caveat in index.caveats if has_folds else index.list_caveats():
         if verdict is None or caveat not in verdict.summary:
             yield caveat
     if verdict is not None and not spec.is_standalone and _is_weak(verdict):

@@ -24,6 +24,7 @@ from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.weights import decode
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import append_caveats
+from edgetrain.sdk.models.example_hashes import ExampleHashes
 from edgetrain.sdk.models.exports import Exporter
 from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.runs.documents import RunDocument
@@ -143,6 +144,10 @@ def make_result(run: PreparedRun, outcome: Outcome, page: ReportPage, reporter: 
     source = open_simulation(
         models, outcome.manifest, outcome.spec, task, outcome.exporter, personal_models, reporter.note
     )
+    # What a trainer reads itself is not stored as examples.
+    if not outcome.spec.reads_own_data:
+        weights = next(entry for entry in outcome.manifest.files if entry.name == keys.WEIGHTS_FILE)
+        source = replace(source, hashes=ExampleHashes.compute(run.workspace.stores.data, run.index, weights.sha256))
     read_file = partial(version_file, models, task.name, outcome.manifest.version)
     return Result(
         run=outcome.document,

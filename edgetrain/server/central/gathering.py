@@ -40,8 +40,8 @@ def with_feedback(
     """Make a data set with the feedback that `index` lacks, and make it the task's current one.
 
     Only the central training set grows. The test set stays the same, so that versions can be compared, and so do the
-    data of a federation's clients. Feedback on a test or validation image is left out, and counted. Objects of unknown
-    classes are left out. If an image was accepted twice, the later decision counts.
+    data of a federation's clients. Feedback that shows a test or validation image is left out, and counted. Objects of
+    unknown classes are left out. If an image was accepted twice, the later decision counts.
 
     Args:
         data: The bucket of data sets.
@@ -69,14 +69,21 @@ def with_feedback(
         entry.sha256: entry
         for entry in sorted(feedback.accepted(index.task), key=lambda entry: entry.reviewed_at or "")
     }
-    # An image's file is named after its SHA-256, so the names show which feedback is on a held-out image.
-    held_out_files = {
-        image["file_name"].partition(".")[0]
+    held_out_images = [
+        image
         for file in filter(None, (index.pictures.test, index.pictures.validation))
         for image in json.loads(read_verified(data, file.key, file.sha256))["images"]
-    }
+    ]
+    # An image's file is named after its SHA-256, so the names show which feedback is on the very file.
+    held_out_files = {image["file_name"].partition(".")[0] for image in held_out_images}
     held_out = {entry.sha256 for entry in latest.values() if {entry.sha256, entry.sent_sha256} & held_out_files}
     new = [entry for entry in latest.values() if entry.id not in known and entry.sha256 not in held_out]
+    if len(new) >= max(least, 1):
+        # Imported here, so that other trainings start without NumPy.
+        from edgetrain.server.central.held_out_feedback import find_held_out
+
+        held_out |= find_held_out(data, held_out_images, new, feedback.image)
+        new = [entry for entry in new if entry.sha256 not in held_out]
     if len(new) < least:
         # A retry finds nothing new, because the first attempt has already moved the pointer.
         was_made = index.source.get("feedback", {}).get("training_id") == training_id

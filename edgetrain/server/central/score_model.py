@@ -37,10 +37,12 @@ from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.models.runtime.stored_examples import Beside, decode_arrays
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.central_trainings import MeasuredModel, judge_training
-from edgetrain.server.comparison.on_test_set import measure_live
+from edgetrain.server.comparison.on_test_set import LiveResult, measure_live
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.selected_rows import keep_selected, renumber_worst
 from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.state.version_interfaces import find_change, find_live
+from edgetrain.server.validation.new_tests import select_new_tests
 from edgetrain.storage.base import find_record, read_record, read_verified, write_record
 
 
@@ -60,6 +62,10 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
     # Measuring the live version is given up shortly before Lambda's time limit, so that there is still a decision.
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
+    live = find_live(stores.models, training.task)
+    # StartTraining has refused a base version that is not comparable.
+    base = _find_version(stores, training.task, training.input.base_version)
+    index, obstacle = select_new_tests(index, base, live, stores.models.get)
     x, y = _read_examples(stores, index.test)
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
@@ -82,8 +88,9 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
             images, validated = _read_examples(stores, index.validation)
             objects = validated[spec.y[0].name]
             shown = measure(trained.folder, spec, images, objects)
-        live = find_live(stores.models, training.task)
-        live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
+        live_result = LiveResult(obstacle=obstacle)
+        if obstacle is None:
+            live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     quality: ModelResults | None = None
     if is_detector:
         # These are the scores of a constant box, which the gate requires a detector to beat.
@@ -96,7 +103,7 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
             quality = name_lacking_classes(measured.assessment, spec.labels, index.untrained)
     change = find_change(stores.models.get, spec, live)
     decision = judge_training(training.input, MeasuredModel(spec, index, metrics, quality, change), live, live_result)
-    return ScoredModel(
+    scored = ScoredModel(
         training_id=training.training_id,
         metrics=metrics,
         by_class=measured.by_class,
@@ -113,8 +120,9 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         history=trained.listed.history,
         pictures=worst_images(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
         images_of="test" if shown is measured else "validation",
-        quality=None if quality is None else add_caveats(quality, index.list_caveats(training.input.base_version)),
+        quality=None if quality is None else add_caveats(quality, index.list_caveats()),
     )
+    return renumber_worst(scored, index.test)
 
 
 def _keep_earlier_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
@@ -166,4 +174,4 @@ def _make_quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, y: 
 
 
 def _read_examples(stores: RoundStores, part: FileEntry) -> tuple[Array, dict[str, Array]]:
-    return decode_arrays(read_verified(stores.data, part.key, part.sha256))
+    return decode_arrays(keep_selected(read_verified(stores.data, part.key, part.sha256), part))

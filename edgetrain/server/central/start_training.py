@@ -21,6 +21,7 @@ from edgetrain import __version__, keys, limits
 from edgetrain.contracts import (
     JOB_METRICS,
     DataIndex,
+    Manifest,
     StartedTraining,
     StartTrainingRequest,
     TaskSpec,
@@ -41,6 +42,7 @@ from edgetrain.server.state.live_version import find_released_version, resolve_b
 from edgetrain.server.validation.data_and_program import import_command, other_model
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.server.validation.learners import refuse_central_training
+from edgetrain.server.validation.new_tests import explain_known_tests, refuse_version
 from edgetrain.server.validation.resuming import check_same
 from edgetrain.server.validation.workload import check_comparison_time
 from edgetrain.storage.base import find_record, read_record, write_record
@@ -300,6 +302,9 @@ def _check_base(
         raise ModelNotFound(
             f"base_version is {version}: task {task!r} does not have this version, or it has no weights"
         )
+    manifest = find_record(stores.models, key(keys.MANIFEST_FILE), Manifest)
+    if manifest is not None and (why := explain_known_tests(index, manifest, stores.models.get)) is not None:
+        raise refuse_version(why, f"edgetrain train --task {task}")
     channels = {"base": key(keys.WEIGHTS_FILE)}
     if (base := find_record(stores.models, key(keys.SPEC_FILE), TaskSpec)) is None:
         return channels

@@ -59,7 +59,7 @@ def judge_training(
         # An obstacle is why the live version could not be measured. Caveats say why the comparison may be unfair, and
         # decide nothing.
         obstacle=live_result.obstacle,
-        caveats=(*live_result.caveats, *new.index.earlier_caveats, *on_thresholds),
+        caveats=(*live_result.caveats, *on_thresholds),
         change=new.change,
     )
     # With None, a change of inputs or answers is accepted unless the model would refuse input that the live version

@@ -16,6 +16,7 @@ from functools import partial
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, Manifest, RunRecord, TaskSpec
+from edgetrain.contracts.datasets import ONLY_NEW
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
@@ -56,15 +57,13 @@ def judge_run_in_cloud(
     spec = read_record(models, keys.model_file(run.task, new.version, keys.SPEC_FILE), TaskSpec)
     metrics, live_result = measure_both(models, new, live, test_set, index, deadline)
     caveats = live_result.caveats
-    # The import's caveats and the stored results come from the data, and a protected run publishes neither.
-    if not run.is_protected:
-        # Caveats that the version's verdict shows already are not repeated in the decision.
-        in_verdict = index.list_caveats(run.input.base_version)
-        caveats += tuple(caveat for caveat in index.earlier_caveats if caveat not in in_verdict)
-        if live is not None and live_result.metrics:
-            # Both versions' results are stored with the task's models, as a `MeasuredPair`.
-            both = {new.version: metrics, live.version: live_result.metrics}
-            record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats, margin=live_result.margin))
+    # The number of new examples and the stored results come from the data, and a protected run publishes neither.
+    if run.is_protected:
+        caveats = tuple(caveat for caveat in caveats if not caveat.startswith(ONLY_NEW))
+    elif live is not None and live_result.metrics:
+        # Both versions' results are stored with the task's models, as a `MeasuredPair`.
+        both = {new.version: metrics, live.version: live_result.metrics}
+        record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats, margin=live_result.margin))
     change = find_change(models.get, new, live)
     caveats += list_promotion_remarks(new.lineage.get(THRESHOLDS, {}), new.version, live, change)
     scores = Scores(

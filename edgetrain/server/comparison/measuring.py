@@ -28,7 +28,16 @@ from edgetrain.storage.base import find_record, read_record
 #: The share by which a forecast's test examples may grow between two measurements, because meters keep writing.
 MAX_FORECAST_GROWTH: Final = 0.01
 #: The properties of a run's input that decide what an evaluation measures, and where.
-WHAT_IS_MEASURED: Final = ("task", "rounds", "base_version", "thresholds", "sites", "devices", "same_devices_as")
+WHAT_IS_MEASURED: Final = (
+    "task",
+    "rounds",
+    "base_version",
+    "thresholds",
+    "sites",
+    "devices",
+    "same_devices_as",
+    "compared_with",
+)
 
 
 @dataclass(frozen=True)
@@ -123,6 +132,8 @@ def _measure_once(
         # Both versions are measured as the run's own models were, whichever default each of them has.
         if pair.place != "cloud" and _is_plain(pair.run):
             given["secure_aggregation"] = False
+        if pair.place == "cloud" and pair.live_version is not None:
+            given["compared_with"] = pair.live_version if version == pair.new.version else pair.new.version
         evaluation = Evaluation(run_id, given | fields)
         result = find_result(evaluation)
         return evaluation if result is None else result

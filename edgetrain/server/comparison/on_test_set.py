@@ -31,11 +31,10 @@ from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.models.runtime.metrics.paired import SourcedAnswers, measure_margin
 from edgetrain.models.runtime.stored_examples import decode_arrays
 from edgetrain.notes import has_code
+from edgetrain.server.state.selected_rows import keep_selected
+from edgetrain.server.validation.new_tests import NotComparable as NotComparable
+from edgetrain.server.validation.new_tests import select_new_tests
 from edgetrain.storage.base import ObjectStore, read_verified
-
-
-class NotComparable(Exception):
-    """A version cannot be measured on these examples. The message is the reason, worded to follow "because"."""
 
 
 @dataclass(frozen=True)
@@ -245,13 +244,24 @@ def measure_both(
 ) -> tuple[dict[str, float], LiveResult]:
     """Return the metrics of a new version on its test set, and the live version's result on the same examples.
 
-    `test_set` is the content of the test file of `index`. `deadline` limits only the live version's measurement.
+    `test_set` is the content of the test file of `index`. Only the examples count that are new to both.
+    `deadline` limits only the live version's measurement.
+
+    Raises:
+        NotComparable: the new version has trained on too many of them.
     """
+    tested, obstacle = select_new_tests(index, new, live, models.get)
     with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-        x, y = decode_arrays(test_set)
+        x, y = decode_arrays(keep_selected(test_set, tested.test))
         labels = y[test_spec.y[0].name]
-        measured = measure(folder, test_spec, x, labels, index.test_row_clients, owners=index.test_row_owners, beside=y)
+        measured = measure(
+            folder, test_spec, x, labels, tested.test_row_clients, owners=tested.test_row_owners, beside=y
+        )
         (folder / keys.MODEL_FILE).unlink(missing_ok=True)  # so only one model is on disk at a time
-        of_live = measure_live(models, live, folder, test_spec, x, y, index, deadline)
-    return measured.metrics, replace(of_live, margin=measure_margin(measured.sourced, of_live.sourced))
+        if obstacle is not None:
+            return measured.metrics, LiveResult(obstacle=obstacle)
+        of_live = measure_live(models, live, folder, test_spec, x, y, tested, deadline)
+    # The last caveat of `tested` says how many examples are new.
+    caveats = (*of_live.caveats, *tested.caveats[len(index.caveats) :])
+    return measured.metrics, replace(of_live, caveats=caveats, margin=measure_margin(measured.sourced, of_live.sourced))

@@ -130,7 +130,8 @@ def redact_cause(run: RunRecord, cause: str | None) -> str | None:
 
 def redact_record(run: RunRecord) -> RunRecord:
     """Return a run's record. With differential privacy it lacks the data's id, which is a checksum of the data."""
-    return run.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}) if run.is_protected else run
+    hidden = {"dataset_id": LEFT_OUT, "index_key": LEFT_OUT, "known_tests": None}
+    return run.model_copy(update=hidden) if run.is_protected else run
 
 
 def _is_private(run: RunRecord, summary: RoundSummary) -> bool:

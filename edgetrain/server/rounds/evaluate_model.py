@@ -97,6 +97,7 @@ from edgetrain.server.rounds.shared import (
 )
 from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.run_history import last_updates, read_run_record
+from edgetrain.server.state.selected_rows import renumber_worst
 from edgetrain.server.state.strategy_code import read_client_code
 from edgetrain.storage.base import ObjectStore, find_record, read_record, read_verified, write_record
 from edgetrain.storage.client_states import ClientStates
@@ -256,7 +257,8 @@ def _record_final_quality(
             rank_evaluations(evaluated.clients or (reported or evaluated).clients)
         )
         shown = _prepare_for_publishing(stores, spec, assessment, run, index)
-        write_record(stores.runs, key, RunQuality(quality=with_lacking_classes(shown, run, index, spec)))
+        quality = RunQuality(quality=with_lacking_classes(shown, run, index, spec))
+        write_record(stores.runs, key, renumber_worst(quality, index.test))
 
 
 def _prepare_for_publishing(
@@ -444,7 +446,8 @@ def _evaluate_on_clients(
     """
     is_personal = run.client.is_personal and not run.input.sites
     count = run.input.evaluation_clients
-    if is_personal and not count and run.input.privacy is None:
+    # A base version that knows test examples may know those of the clients, too.
+    if is_personal and not count and run.input.privacy is None and run.known_tests is None:
         count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
     sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
     client_side = (

@@ -41,6 +41,7 @@ from edgetrain.server.rounds.shared import RoundStores, list_caveats, read_run_i
 from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.fleet.attention import raise_attention
 from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.selected_rows import renumber_worst
 from edgetrain.storage.base import read_record, read_verified, write_record
 
 
@@ -122,7 +123,8 @@ def _measure_version(
         measured = _measure_test_set(stores, programs, run)
         quality = find_quality(read_spec(stores, run.task, run.program_id), measured, "cloud")
         if quality is not None and not is_private(_read_manifest(stores, run)):
-            write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), RunQuality(quality=quality))
+            shown = renumber_worst(RunQuality(quality=quality), read_run_index(stores, run).test)
+            write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), shown)
         # Single examples stay out of `reported.json`, which an erasure does not replace.
         return drop_examples(measured)
     reported = sum_reports(stores, run, request)

@@ -26,11 +26,11 @@ from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.comparison.federated_runs import judge_run_at_owners, judge_run_in_cloud
 from edgetrain.server.comparison.measuring import Evaluation
 from edgetrain.server.comparison.on_test_set import fetch_files
-from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
+from edgetrain.server.rounds.shared import RoundStores, read_test_set
 from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.live_version import find_live_version, read_manifest
-from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.state.run_history import read_index_of, read_run_record
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.storage.base import parse_record, read_record
 
@@ -118,7 +118,7 @@ def _judge_version(
     decision: Decision | Evaluation
     if run.compared_at is None:
         # Without `compared_at`, the versions are compared here on the imported test set, and not at devices or sites.
-        index = read_run_index(stores, run)
+        index = read_index_of(stores.data, run)
         test_set = read_test_set(stores, index.test)
         decision = judge_run_in_cloud(
             stores.models, run, manifest, live, index=index, test_set=test_set, deadline=deadline

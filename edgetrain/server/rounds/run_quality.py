@@ -39,6 +39,7 @@ from edgetrain.server.rounds.shared import (
     read_test_set,
     with_lacking_classes,
 )
+from edgetrain.server.state.selected_rows import renumber_worst
 from edgetrain.storage.base import find_record, read_record, read_verified, write_record
 
 #: The most clients whose training images are read.
@@ -152,11 +153,12 @@ def _measure_in_cloud(
     training = None if trained is None else findings_in(*trained, labels, min_score)
     quality = _build_quality(run, model.spec, min_score, chosen_on, test, training)
     quality = quality.with_client_results(rank_evaluations(model.last.clients))
-    return RunQuality(
+    shown = RunQuality(
         quality=add_caveats(with_lacking_classes(quality, run, index, model.spec), list_caveats(stores, run)),
         pictures=worst_images(*detections_and_truth, labels, min_score),
         images_of="test" if index.validation is None else "validation",
     )
+    return renumber_worst(shown, index.test)
 
 
 def _detect_training_sample(

@@ -36,6 +36,7 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.run_history import read_index_of
+from edgetrain.server.state.selected_rows import keep_selected
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, StoredObject, read_record, read_verified
 
@@ -103,14 +104,14 @@ class ProgramFiles:
 
 
 def read_run_index(stores: RoundStores, run: RunRecord) -> DataIndex:
-    """Return the index of the run's data.
+    """Return the index of the run's data, without the test examples that its base version knows.
 
     It never changes, and may list 100,000 clients, so it is read once for all rounds.
     """
     if run.index_key not in stores.indexes:
         stores.indexes.clear()
         stores.indexes[run.index_key] = read_index_of(stores.data, run)
-    return stores.indexes[run.index_key]
+    return stores.indexes[run.index_key].without_tests(int(run.known_tests or "0", 16))
 
 
 def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
@@ -118,7 +119,7 @@ def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
 
     They come from the data, so a private run publishes none.
     """
-    return () if run.is_protected else read_run_index(stores, run).list_caveats(run.input.base_version)
+    return () if run.is_protected else read_run_index(stores, run).list_caveats()
 
 
 def with_lacking_classes(results: ResultsT, run: RunRecord, index: DataIndex, spec: TaskSpec) -> ResultsT:
@@ -142,12 +143,12 @@ def read_test_set(stores: RoundStores, test: FileEntry) -> bytes:
     """
     stored = stores.data.find(test.key)
     if stored is not None and (stored, test.sha256) in stores.test_sets:
-        return stores.test_sets[stored, test.sha256]
+        return keep_selected(stores.test_sets[stored, test.sha256], test)
     stores.test_sets.clear()
     body = read_verified(stores.data, test.key, test.sha256)
     if stored is not None and len(body) <= limits.KEPT_TEST_BYTES:
         stores.test_sets[stored, test.sha256] = body
-    return body
+    return keep_selected(body, test)
 
 
 def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:

@@ -216,6 +216,7 @@ def _build_run_record(
         devices_report=run_input.asks_devices(cloud_measures=cloud_measures),
         compared_at=checked.compared_at,
         base_result=base_result,
+        known_tests=f"{checked.known_tests:x}" if checked.known_tests else None,
         divides_test_set=divides_test_set,
         divides_test_clients=divides_test_set and bool(index.test_row_clients),
     )

@@ -11,11 +11,12 @@ from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest, RunInput, ServedPointer, TaskSpec, TrainingInput
+from edgetrain.contracts import DataIndex, Manifest, RunInput, ServedPointer, TaskSpec, TrainingInput
 from edgetrain.contracts.base import LIVE_VERSION
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import ModelNotFound
 from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.validation.new_tests import explain_known_tests
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 Input = TypeVar("Input", RunInput, TrainingInput)
@@ -76,12 +77,16 @@ def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
 
 
 def choose_base(
-    models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
+    models: ObjectStore,
+    given: Mapping[str, Any],
+    live: int | None,
+    index: DataIndex | None,
+    spec: TaskSpec | None = None,
 ) -> tuple[dict[str, Any], str]:
     """Choose the version from which a scheduled run starts: the `live` one, unless the input says otherwise.
 
     `given` is the schedule's input. It stays as it is if it names a version by number, or an `initial_seed` for new
-    weights. `spec` describes the task's current program, and is only needed to recognise a learner.
+    weights. `index` describes the task's imported data, and `spec` its program, which is needed to recognise a learner.
 
     Returns:
         The run's input; and a remark if it starts from new weights although there is a live version.
@@ -95,6 +100,10 @@ def choose_base(
     # A learner, such as trees, continues the live version only if the input asks for that.
     if named is None and spec is not None and spec.learner is not None:
         return anew, f"The learner {spec.learner.name} has started anew"
-    if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):
+    manifest = read_manifest(models, given["task"], live)
+    if all(file.name != keys.WEIGHTS_FILE for file in manifest.files):
         return anew, f"Version {live} has no weights to start from"
+    # No version that continues it could ever be measured.
+    if index is not None and (why := explain_known_tests(index, manifest, models.get)) is not None:
+        return anew, f"It has started anew, because {why}"
     return {**anew, "base_version": live}, ""

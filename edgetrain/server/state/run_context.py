@@ -152,6 +152,9 @@ class StoredContext:
         base = find_base_version(self.stores.models, run_input)
         return None if base is None else apply_lapse(base, self.stores.models.get)
 
+    def read_model_file(self, key: str) -> bytes:
+        return self.stores.models.get(key)
+
     def spec(self, file: FileEntry) -> TaskSpec:
         return read_record(self.stores.models, file.key, TaskSpec)
 

@@ -26,7 +26,7 @@ from edgetrain.common.text.durations import format_duration, parse_duration
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry, TaskSchedule, format_time
 from edgetrain.errors import UsageError
-from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.state.current_task import find_current_spec, find_index
 from edgetrain.server.state.fleet.default_devices import falls_to_devices
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.live_version import choose_base, find_live_version
@@ -154,7 +154,8 @@ def check_attempts(
     first = {**given}
     if not wanted.is_evaluation:
         live = find_live_version(stores.models, stores.devices, wanted.task)
-        first, _ = choose_base(stores.models, given, live, find_current_spec(stores.models, wanted.task))
+        index = find_index(stores.data, wanted.task)
+        first, _ = choose_base(stores.models, given, live, index, find_current_spec(stores.models, wanted.task))
     notes = check_default_masks(checker, first)
     checked = checker.check(first)
     _check_epsilon(checked, total_epsilon)

@@ -8,15 +8,15 @@ A version's `Manifest` is its record in ModelsBucket. Its *lineage* is a diction
 for example by which run (`run_id`), with which `sites`, and from which `base_version`.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord
-from edgetrain.contracts.probabilities import WEIGHTS_OF
 from edgetrain.contracts.versions import SIMULATED_PRIVACY, VersionAccess
 from edgetrain.errors import ObjectNotFound
 from edgetrain.server.state.lapses import apply_lapse
+from edgetrain.server.validation.new_tests import list_ancestors
 from edgetrain.storage.base import Record, parse_record
 
 #: Returns the bytes of an object, or raises `ObjectNotFound`.
@@ -56,7 +56,7 @@ def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> boo
     Noise in a later run does not protect what its base version has learned, so the whole chain is checked. If a needed
     record of a run or of a base version is missing, the result is True, to be safe.
     """
-    for version in (manifest, *_list_ancestors(manifest, get_model)):
+    for version in (manifest, *list_ancestors(manifest, get_model)):
         if version is None:
             return True
         lineage = apply_lapse(version, get_model).lineage
@@ -87,22 +87,10 @@ def _has_enough_noise(lineage: Mapping[str, Any]) -> bool:
 
 def _descends_from_closed(manifest: Manifest, get_model: Get) -> bool:
     """Return whether the nearest ancestor on which an operator has decided is closed."""
-    for ancestor in _list_ancestors(manifest, get_model):
+    for ancestor in list_ancestors(manifest, get_model):
         if ancestor is not None and (access := _find_access(ancestor, get_model)) is not None:
             return not access.is_open
     return False
-
-
-def _list_ancestors(manifest: Manifest, get_model: Get) -> Iterator[Manifest | None]:
-    """Yield the versions whose weights this one has or continues, nearest first. None stands for a missing one."""
-    current: Manifest | None = manifest
-    while current is not None:
-        parent = current.lineage.get(WEIGHTS_OF, current.lineage.get("base_version"))
-        # A parent is always older, which also guarantees that the loop ends.
-        if not isinstance(parent, int) or parent >= current.version:
-            return
-        current = _find(get_model, keys.model_file(current.task, parent, keys.MANIFEST_FILE), Manifest)
-        yield current
 
 
 def _find_access(manifest: Manifest, get_model: Get) -> VersionAccess | None:

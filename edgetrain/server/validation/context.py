@@ -96,6 +96,10 @@ class RunContext(Protocol):
         """Return the version that the run starts from, if it names one that exists."""
         ...
 
+    def read_model_file(self, key: str) -> bytes:
+        """Return an object of ModelsBucket. Raises `ObjectNotFound` if there is none."""
+        ...
+
     def spec(self, file: FileEntry) -> TaskSpec:
         """Return the content of a task.json."""
         ...

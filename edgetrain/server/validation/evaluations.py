@@ -21,7 +21,7 @@ from edgetrain.errors import InvalidRunInput
 FIELDS: Final = frozenset(
     {"task", "rounds", "run_id", "base_version", "sites", "cohort", "clients_per_round", "secure_aggregation"}
     | {"min_clients", "device_goal", "device_wait_seconds", "over_select", "same_devices_as", "thresholds", "publish"}
-    | {"force"}
+    | {"force", "compared_with"}
 )
 #: The alternative with which two of the messages below end.
 ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain evaluate --data`"

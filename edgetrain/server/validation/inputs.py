@@ -99,6 +99,8 @@ def check_input(run_input: RunInput) -> None:
         raise InvalidRunInput("force: expected none, except in a run without rounds, which measures a version")
     check_publish(run_input)
     # This setting asks the devices of an earlier evaluation to measure again. An *evaluation* is a run of 0 rounds.
+    if run_input.compared_with and (run_input.devices or not run_input.is_evaluation):
+        raise InvalidRunInput("compared_with: expected none, except in a run without rounds on the imported test set")
     if run_input.same_devices_as and (run_input.sites or not (run_input.is_evaluation and run_input.devices)):
         raise InvalidRunInput("same_devices_as: expected none, except in a run without rounds that measures on devices")
     # This refuses settings that exclude each other. A `Draft` has what is known of a run, here only its input.

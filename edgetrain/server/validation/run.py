@@ -56,6 +56,7 @@ from edgetrain.server.validation.data_needs import check_clients, check_metrics,
 from edgetrain.server.validation.evaluations import check_evaluation, check_same_devices
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_input, parse_input
+from edgetrain.server.validation.known_tests import check_known_tests
 from edgetrain.server.validation.learners import check_learner_rounds, check_room_in_sums
 from edgetrain.server.validation.memory import check_example_memory, check_memory, estimate_frozen_memory
 from edgetrain.server.validation.peers import check_peer_run
@@ -115,6 +116,8 @@ class CheckedRun:
     compared_at: ComparedAt | None
     #: Whether it is a forced measurement, after which its version has no epsilon.
     ends_epsilon: bool
+    #: The rows of the test set that do not count, because a version has trained on them, with a bit for each.
+    known_tests: int
 
     def check_fleet(self, find_lack: Callable[[RunInput, TaskSpec], str | None]) -> None:
         """Raise `InvalidRunInput` if the fleet is too small for the run's default masks, according to `find_lack`."""
@@ -265,6 +268,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         masks_note=masks_note,
         compared_at=compared_at,
         ends_epsilon=ends_epsilon,
+        known_tests=check_known_tests(context, wanted, index, spec, base),
     )
 
 

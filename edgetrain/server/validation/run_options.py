@@ -377,6 +377,7 @@ class OtherRunOptions(TypedDict, total=False):
     cohort: Mapping[str, int] | None
     cohorts: Sequence[Sequence[str]] | None
     same_devices_as: str | None
+    compared_with: int | None
     publish: bool | None
     force: bool | None
     device_goal: int | None

@@ -32,7 +32,7 @@ from edgetrain.inputs.following import Follower
 from edgetrain.inputs.registry import KINDS
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_body
-from edgetrain.sdk.data.side_history import KEPT, OTHER_SETTINGS, SideHistory
+from edgetrain.sdk.data.side_history import KEPT, SideHistory
 from edgetrain.sdk.data.stored_sides import find_sides
 from edgetrain.server.state.current_task import read_index
 from edgetrain.server.validation.data_and_program import check_belong
@@ -221,8 +221,10 @@ def test_it_is_imported_again_after_its_classes_or_settings_have_changed(run, ed
     assert read_index(federation.data, "shades").dataset_id != index.dataset_id
 
 
-@pytest.mark.parametrize(("options", "caveats"), [("", ()), ("--test-clients ben", (OTHER_SETTINGS,))])
-def test_an_import_with_other_settings_keeps_the_sides_or_warns(run, federation, monkeypatch, options, caveats):
+@pytest.mark.parametrize(("options", "is_known"), [("", False), ("--test-clients ben", True)])
+def test_an_import_with_other_settings_keeps_the_sides_or_records_what_is_known(
+    run, federation, monkeypatch, options, is_known
+):
     run(command := "data import --task shades --data strings")
     first = read_index(federation.data, "shades")
     file = Path("shades.py")
@@ -233,7 +235,7 @@ def test_an_import_with_other_settings_keeps_the_sides_or_warns(run, federation,
     file.write_text(file.read_text().replace("length=4", "length=8"))
     run(f"{command} {options}")
     index = read_index(federation.data, "shades")
-    assert (index.earlier_caveats, KEPT in index.notes) == (caveats, not caveats)
+    assert (bool(index.trained_tests), KEPT in index.notes) == (is_known, not is_known)
 
 
 def test_imports_sites_and_devices_read_the_same_examples_and_hold_out_whole_files(task):

@@ -21,7 +21,6 @@ from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_of, tally_size
 from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.side_history import LONGER_TEST
 from edgetrain.server.reports.verdict import how_good
 from edgetrain.storage.base import write_record
 from tests.helpers import linear
@@ -133,8 +132,8 @@ def test_the_report_plots_the_last_week_of_one_client_also_from_a_sample(tmp_pat
     assert "timeline" not in str(found.to_lineage())
 
 
-@pytest.mark.parametrize(("share", "caveats"), [(0.2, ()), (0.5, (LONGER_TEST,))])
-def test_a_grown_log_with_equal_windows_is_tested_on_its_latest_period(tmp_path, share, caveats):
+@pytest.mark.parametrize(("share", "known"), [(0.2, []), (0.5, [None])])
+def test_a_grown_log_with_equal_windows_is_tested_on_its_latest_period(tmp_path, share, known):
     federation = memory_federation()
     readings = np.float32(HOURS % 100 + 0.5)
     first = import_meters(federation, tmp_path, {"a": readings[:1168], "zero": 0 * readings})
@@ -144,7 +143,7 @@ def test_a_grown_log_with_equal_windows_is_tested_on_its_latest_period(tmp_path,
     grown = import_meters(federation, tmp_path, {"a": readings[:1268]}, test_share=share)
     tested = decode(federation.data.get(grown.client_tests[0].key))["y"]
     assert tested.ravel().tolist() == readings[1268 - round(1100 * share) : 1268].tolist()
-    assert (first.caveats, grown.caveats, grown.earlier_caveats) == ((), (), caveats)
+    assert (first.caveats, grown.caveats, [*grown.trained_tests.values()]) == ((), (), known)
     assert [note.partition(" from ")[0] for note in grown.notes] == ["The test set has the windows that end"]
 
 

@@ -19,21 +19,24 @@ from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.from_options import choose_source, with_test_clients
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN
+from edgetrain.datasets.holdout.new_sources import select_examples
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
+from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from edgetrain.inputs.tables.columns import Category, Columns, Number
 from edgetrain.sdk.data import task_data
 from edgetrain.sdk.data.client_data import SMALL_TEST, import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.data.side_history import RESTORED, UNCOUNTED, update_history
-from edgetrain.sdk.models.trained_examples import TrainingData
-from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
+from edgetrain.sdk.data.importing import list_import_notes
+from edgetrain.sdk.data.side_history import update_history
+from edgetrain.sdk.models.trained_examples import TrainedExamples
 from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.selected_rows import keep_selected
+from edgetrain.server.validation.new_tests import NotComparable, find_known_tests, knows_client_tests
 from edgetrain.storage.base import write_record
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.example_identity import hash_rows, hold_out_rows
@@ -102,6 +105,22 @@ def test_a_source_is_remembered_with_its_lowest_side_and_moves_as_a_whole(federa
     assert {*map(tuple, moved)} == {(TRAINING,) * 5, (TEST,) * 5}
 
 
+class ByPatient(Visits):
+    """Every second patient is tested."""
+
+    def __iter__(self):
+        for part in super().__iter__():
+            for is_tested in (False, True):
+                yield replace(select_examples(part, part.sources % 2 == is_tested), held_out=is_tested)
+
+
+def measured_on(federation, index, *versions):
+    index = index.without_tests(find_known_tests(index, versions, federation.models.get))
+    x = weights.decode(keep_selected(federation.data.get(index.test.key), index.test))["x"]
+    assert len(x) == index.test_examples
+    return {*x[:, 0].tolist()}
+
+
 def test_an_import_holds_out_what_a_site_does_in_any_order_and_for_any_clients(federation):
     at_site = {*np.flatnonzero(StableHoldOut(0.2).mark_tests("site", X[:500])).tolist()}
     assert sides(federation, imported(federation, range(500)))[1] == at_site
@@ -116,7 +135,7 @@ def test_sides_survive_growth_another_order_other_clients_and_another_seed(feder
     later = imported(federation, *again)
     for before, after in zip(sides(federation, index), sides(federation, later), strict=True):
         assert before <= after
-    assert later.list_caveats(1) == ()
+    assert (later.caveats, later.trained_tests) == ((), {})
     train(federation, later, 2)
     assert imported(federation, *again) == later
 
@@ -136,18 +155,58 @@ def test_rows_that_return_are_remembered_without_reading_their_data_set_again(fe
     assert trained <= sides(federation, imported(federation, range(600), rule=ImportHoldOut(0.1, 5, 100)))[0]
 
 
-@pytest.mark.parametrize(("rule", "share"), [(ImportHoldOut(0.5), 0.5), (ImportHoldOut(0.2, last=True), 0.2)])
-def test_what_the_user_moves_into_the_test_set_is_counted_for_earlier_models(federation, rule, share):
-    live = train(federation, first := imported(federation, range(500)))
-    later = imported(federation, range(500), rule=rule)
+@pytest.mark.parametrize(("rule", "share"), [(ImportHoldOut(0.5), 0.5), (ImportHoldOut(0.4, last=True), 0.4)])
+def test_what_the_user_moves_into_the_test_set_does_not_count_for_earlier_models(federation, rule, share):
+    live = train(federation, first := imported(federation, range(1500)))
+    later = imported(federation, range(1500), rule=rule)
     tested = sides(federation, later)[1]
-    assert len(tested) == pytest.approx(500 * share, rel=0.15)
-    count = f"on {len(tested & sides(federation, first)[0])} of the {len(tested)} test examples"
-    assert count in later.list_caveats(1)[0]
-    assert later.list_caveats(None) == ()
-    scores = Scores("accuracy", {"accuracy": 0.5}, live.version, {"accuracy": 0.9}, caveats=later.earlier_caveats)
-    assert count in decide_going_live(scores).why
-    assert imported(federation, range(500), rule=rule) == later
+    assert len(tested) == pytest.approx(1500 * share, rel=0.15)
+    known = tested & sides(federation, first)[0]
+    assert f"up to {len(known)} of the {len(tested)} test examples" in list_import_notes(later)[-1]
+    assert imported(federation, range(1500), rule=rule) == later
+    anew = train(federation, later, 2)
+    continued = train(federation, later, 3, base_version=1)
+    with_thresholds = train(federation, later, 4, weights_of=3)
+    assert measured_on(federation, later, anew) == tested
+    for versions in ([live], [continued], [with_thresholds], [anew, live]):
+        assert measured_on(federation, later, *versions) == tested - known
+
+
+def test_too_few_new_examples_give_no_figure(federation):
+    live = train(federation, imported(federation, range(500)))
+    later = imported(federation, range(500), rule=ImportHoldOut(0.2, last=True))
+    assert "they are not comparable" in list_import_notes(later)[-1]
+    with pytest.raises(NotComparable, match=r"version 1 has trained on \d+ of the 100 test examples"):
+        measured_on(federation, later, live)
+
+
+def test_a_version_knows_the_sources_and_the_clients_that_it_has_trained_on(federation):
+    live = train(federation, imported(federation, range(0, 750, 5), 1, ImportHoldOut(0.01)))
+    known = {row // 5 for row in sides(federation, read_index(federation.data, TASK.name))[0]}
+    later = import_clients(federation, TASK, ByPatient(TASK, {"c0": (X, Y)}, ImportHoldOut(0)))
+    tested = sides(federation, later)[1]
+    assert measured_on(federation, later, live) == {row for row in tested if row // 5 not in known} != tested
+    whole = with_test_clients(source(range(1000, 1500), 5, ImportHoldOut(0)), "c0,c1", 0)
+    assert measured_on(federation, import_clients(federation, TASK, whole), live) == {*range(1100, 1200)}
+
+
+def test_an_erasure_keeps_which_test_examples_a_version_knows(federation):
+    live = train(federation, imported(federation, range(1500), 3))
+    new = measured_on(federation, imported(federation, range(1500), 3, ImportHoldOut(0.5)), live)
+    erase_client(federation, TASK.name, "c0")
+    assert measured_on(federation, read_index(federation.data, TASK.name), live) == {row for row in new if row >= 500}
+
+
+def test_an_index_with_only_a_caveat_makes_other_versions_not_comparable_until_the_next_import(federation):
+    live = train(federation, imported(federation, range(1500)))
+    later = imported(federation, range(1500), rule=ImportHoldOut(0.5))
+    caveat = "Models of other imports have trained on 600 of the 750 test examples"
+    stored = later.model_copy(update={"dataset_id": "stored", "trained_tests": {}, "earlier_caveats": (caveat,)})
+    task_data.make_current(federation.data, task_data.store_index(federation.data, stored))
+    with pytest.raises(NotComparable, match="nothing shows"):
+        measured_on(federation, stored, live)
+    again = imported(federation, range(1500), rule=ImportHoldOut(0.5))
+    assert measured_on(federation, again, live) == measured_on(federation, later, live)
 
 
 def test_a_smaller_share_takes_a_part_of_the_test_set(federation):
@@ -160,54 +219,62 @@ def test_a_smaller_share_takes_a_part_of_the_test_set(federation):
 def test_data_that_were_all_trained_on_still_get_a_test_set(federation):
     train(federation, first := imported(federation, range(500), rule=HoldOut(0.2)))
     later = imported(federation, sorted(map(int, sides(federation, first)[0])))
-    assert f"on {later.test_examples} of the {later.test_examples} test" in later.earlier_caveats[0]
+    assert later.find_trained_tests(first.dataset_id) == 2**later.test_examples - 1
 
 
 def test_a_damaged_earlier_data_set_does_not_stop_an_import(federation):
     train(federation, first := imported(federation, range(100)))
     body = federation.data.get(first.clients[0].key)
     federation.data.put(first.clients[0].key, b"damaged")
-    assert "can no longer be read" in imported(federation, range(101)).earlier_caveats[0]
+    assert imported(federation, range(120)).trained_tests == {first.dataset_id: None}
     federation.data.put(first.clients[0].key, body)
-    assert imported(federation, range(102)).earlier_caveats == ()
+    assert imported(federation, range(130)).trained_tests == {}
 
 
 def with_own_test(federation, rows, test):
     return import_clients(federation, TASK, WithTestSet(TASK, source(rows, rule=ImportHoldOut(0)), (X[test], Y[test])))
 
 
-def test_an_own_test_set_with_training_examples_is_a_caveat(federation):
+def test_training_examples_in_an_own_test_set_do_not_count(federation):
     assert with_own_test(federation, range(100), slice(100, 150)).caveats == ()
-    assert "copies of 10 of the 60 test" in with_own_test(federation, range(100), slice(90, 150)).caveats[0]
+    index = with_own_test(federation, range(100), slice(90, 150))
+    assert (measured_on(federation, index), index.caveats) == ({*range(100, 150)}, ())
+    assert "copies of them train: 10 of 60" in index.notes[-1]
+    assert "copies of 60 of the 60 test" in with_own_test(federation, range(100), slice(60)).caveats[0]
 
 
 def test_a_row_with_the_inputs_of_a_training_example_and_another_label_is_no_copy(federation):
     labels = Y[90:150].copy()
     labels[:7] = 1 - labels[:7]
     data = WithTestSet(TASK, source(range(100), rule=ImportHoldOut(0)), (X[90:150], labels))
-    assert "copies of 3 of the 60 test" in import_clients(federation, TASK, data).caveats[0]
+    assert measured_on(federation, import_clients(federation, TASK, data)) == {*range(90, 150)} - {97, 98, 99}
 
 
 def test_clients_own_test_sets_take_untrained_examples_first(federation):
-    train(federation, with_own_test(federation, range(0, 200, 2), slice(500, 550)))
+    live = train(federation, with_own_test(federation, range(0, 200, 2), slice(500, 550)))
     with_own_test(federation, range(200), slice(500, 550))
     index = hold_out(federation, TASK.name, 0.6, 0)
     assert {*range(1, 200, 2)} < sides(federation, index)[1]
-    assert "on 20 of the 120 examples" in index.earlier_caveats[0]
+    assert knows_client_tests(index, live, federation.models.get)
+    assert not knows_client_tests(index, train(federation, index, 2), federation.models.get)
 
 
-def test_an_evaluation_on_files_counts_what_the_version_and_its_base_were_trained_on(federation):
+def select_new(federation, version, x):
+    """Return the rows of `x` that an evaluation on files measures, or None if it cannot check them."""
+    trained = TrainedExamples.read(federation.data, federation.models, version)
+    is_new = trained.select_new([ClientPart("local", False, x, Y[: len(x)])])
+    return np.flatnonzero(is_new).tolist() if trained.is_checked else None
+
+
+def test_an_evaluation_on_files_leaves_out_what_the_version_and_its_base_were_trained_on(federation):
     first = train(federation, with_own_test(federation, range(100), slice(500, 550)))
     second = train(federation, with_own_test(federation, range(100, 200), slice(500, 550)), 2, base_version=1)
-
-    def overlap(version, rows):
-        parts = [ClientPart("local", False, X[rows], Y[rows])]
-        return TrainingData(federation.data, federation.models).describe_overlap(version, parts)
-
-    assert "Version 1 was trained on 30 of these 230" in overlap(first, slice(70, 300))[0]
-    assert "Version 2 was trained on 130 of these 230" in overlap(second, slice(70, 300))[0]
-    assert overlap(second, slice(400, 600)) == []
-    assert overlap(first.model_copy(update={"lineage": {}}), slice(100)) is None
+    assert select_new(federation, first, X[:300]) == [*range(100, 300)]
+    assert select_new(federation, second, X[:300]) == [*range(200, 300)]
+    assert select_new(federation, second, X[400:600]) == [*range(200)]
+    assert select_new(federation, first.model_copy(update={"lineage": {}}), X[:100]) is None
+    with pytest.raises(UsageError, match="trained on 200 of these 220 examples"):
+        select_new(federation, second, X[:220])
 
 
 def test_erasure_forgets_only_that_client(federation):
@@ -218,11 +285,11 @@ def test_erasure_forgets_only_that_client(federation):
     assert len(update_history(federation, TASK.name).known) == 200
 
 
-@pytest.mark.parametrize(("first", "caveats"), [(USUAL, ()), (HoldOut(0.1, 0, 100), (RESTORED,))])
-def test_an_erased_client_that_returns_with_other_sides_is_a_caveat(federation, first, caveats):
+@pytest.mark.parametrize(("first", "known"), [(USUAL, []), (HoldOut(0.1, 0, 100), [None])])
+def test_an_erased_client_that_returns_with_other_sides_makes_versions_not_comparable(federation, first, known):
     train(federation, imported(federation, range(300), 3, first))
     erase_client(federation, TASK.name, "c1")
-    assert imported(federation, range(300), 3).list_caveats(1) == caveats
+    assert [*imported(federation, range(300), 3).trained_tests.values()] == known
 
 
 def test_copies_share_a_side_also_at_clients_with_different_shares(federation):
@@ -233,7 +300,8 @@ def test_copies_share_a_side_also_at_clients_with_different_shares(federation):
     # If each client draws for itself, equal inputs get on both sides. They flatter a model only with equal labels.
     assert import_clients(federation, TASK, ArraySource(TASK, clients, APART)).caveats == ()
     apart = ArraySource(TASK, clients | {"small": (X[:200], Y[:200])}, APART)
-    assert "The training data have copies" in import_clients(federation, TASK, apart).caveats[0]
+    index = import_clients(federation, TASK, apart)
+    assert measured_on(federation, index) == sides(federation, index)[1] - sides(federation, index)[0]
 
 
 @pytest.mark.parametrize("clients", [1, 60])
@@ -244,20 +312,14 @@ def test_equal_rows_of_a_few_categories_are_not_copies(federation, clients):
             assert len(np.unique(stored(federation, members), axis=0)) == 9
         assert index.test_examples == pytest.approx(0.2 * count, rel=0.25)
         assert not [note for note in index.notes if "opies" in note]
-        assert index.list_caveats(1) == ()
+        assert (index.caveats, index.trained_tests) == ((), {})
 
 
 def test_a_table_of_few_combinations_shows_overlap_only_if_each_occurs_once(federation):
     x = np.indices([3] * 6, np.float32).reshape(6, -1).T
     version = train(federation, index := imported(federation, range(729), x=x))
-    once, twice = (
-        TrainingData(federation.data, federation.models).describe_overlap(
-            version, [ClientPart("a", False, x[at], Y[at])]
-        )
-        for at in (np.arange(729), np.arange(729) // 2)
-    )
-    assert f"on {729 - index.test_examples} of these 729" in once[0]
-    assert twice is None
+    assert len(select_new(federation, version, x)) == index.test_examples
+    assert select_new(federation, version, x[np.arange(729) // 2]) is None
 
 
 def test_two_examples_are_enough(federation):
@@ -338,7 +400,7 @@ def test_a_photograph_has_one_side_in_every_size(federation, tmp_path, kind):
     assert "Copies of other examples, each kept with its original in training or test: 40" in index.notes
     train(federation, index)
     later, after = import_photographs(federation, tmp_path, kind, (160,), 2)
-    assert (after, later.list_caveats(1)) == (before, ())
+    assert (after, later.trained_tests) == (before, {})
 
 
 def test_more_generated_scenes_keep_the_sides_of_the_first(federation):
@@ -384,19 +446,19 @@ def test_with_public_values_small_clients_do_not_hold_out_whole_combinations(fed
 
 
 @pytest.mark.parametrize("rule", [ImportHoldOut(0.5), ImportHoldOut(0.2, last=True)])
-def test_overlap_that_cannot_be_counted_is_a_caveat(federation, rule):
-    train(federation, imported(federation, range(600), x=FEW))
+def test_overlap_that_cannot_be_counted_makes_a_version_not_comparable(federation, rule):
+    train(federation, first := imported(federation, range(600), x=FEW))
     train(federation, later := imported(federation, range(600), rule=rule, x=FEW), 2)
-    assert (later.list_caveats(None), later.list_caveats(1)) == ((), (UNCOUNTED,))
+    assert later.trained_tests == {first.dataset_id: None}
     # Only the larger share has left the first test examples untrained.
-    assert imported(federation, range(600), x=FEW).list_caveats(2) == (UNCOUNTED,) * rule.last
+    assert [*imported(federation, range(600), x=FEW).trained_tests] == [first.dataset_id] * rule.last
 
 
 def test_an_unchanged_own_test_set_of_few_categories_is_no_caveat(federation):
     for version, count in enumerate((300, 400), 1):
         data = WithTestSet(TASK, source(range(count), rule=ImportHoldOut(0), x=FEW), (FEW[1000:], Y[1000:]))
         train(federation, index := import_clients(federation, TASK, data), version)
-        assert index.list_caveats(1) == ()
+        assert (index.caveats, index.trained_tests) == ((), {})
 
 
 @pytest.mark.parametrize("length", [0, 3, 900, -10])
@@ -413,10 +475,10 @@ def test_after_test_clients_a_small_test_set_is_explained_and_a_share_is_heeded(
     data = with_test_clients(source(range(1000), 5, ImportHoldOut(0)), "c0", 0)
     train(federation, import_clients(federation, TASK, data))
     small = imported(federation, range(1000), 5)
-    assert (small.notes[-1], small.list_caveats(1)) == (SMALL_TEST, ())
+    assert (small.notes[-1], small.trained_tests) == (SMALL_TEST, {})
     asked = imported(federation, range(1000), 5, ImportHoldOut(0.2))
     assert [one.num_examples for one in asked.client_tests] == pytest.approx([40] * 5, abs=15)
-    assert "have trained on" in asked.list_caveats(1)[0]
+    assert "have trained on" in list_import_notes(asked)[-1]
     assert SMALL_TEST not in asked.notes
 
 
@@ -424,7 +486,7 @@ def test_the_default_share_returns_after_a_large_one_and_prefers_untrained_examp
     train(federation, imported(federation, range(1400), rule=ImportHoldOut(0.2)))
     train(federation, imported(federation, range(1400), rule=ImportHoldOut(0.5)), 2)
     later = imported(federation, range(1500))
-    assert (later.test_examples, later.list_caveats(2)) == (pytest.approx(150, rel=0.2), ())
+    assert (later.test_examples, later.trained_tests) == (pytest.approx(150, rel=0.2), {})
 
 
 def test_clients_own_test_sets_do_not_separate_copies(federation):
@@ -449,7 +511,7 @@ def test_a_data_set_that_release_0_5_has_stored_keeps_its_sides(federation):
     later = imported(federation, range(49, -1, -1), 3)
     for before, after in zip(sides(federation, first), sides(federation, later), strict=True):
         assert before <= after
-    assert later.list_caveats(1) == ()
+    assert (later.caveats, later.trained_tests) == ((), {})
 
 
 @pytest.mark.parametrize("kind", ["images", "yolo"])

@@ -28,6 +28,7 @@ from edgetrain.sdk.data.encoding import count_labels
 from edgetrain.sdk.data.sampled_tests import HeldOutSample
 from edgetrain.sdk.data.stored_images import PARTS, VALIDATION
 from edgetrain.sdk.data.task_data import Y, compute_sha256, store, store_index
+from edgetrain.sdk.data.trained_tests import keep_rows
 from edgetrain.server.state.central.coco_files import write_part
 from edgetrain.storage.base import ObjectStore, read_verified
 
@@ -73,6 +74,7 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
         # Both have an entry for each row of the test set, or are empty: its client's number, and its name.
         "test_row_clients": tuple(compress(index.test_row_clients, tested)),
         "test_row_owners": tuple(compress(index.test_row_owners, tested)),
+        "trained_tests": keep_rows(index, tested),
         "labels_by_client": {name: counts for name, counts in index.labels_by_client.items() if name != client},
         "examples_per_label": _subtract_labels(data, index, client),
         "source": {**index.source, "erased": [*index.source.get("erased", []), client]},

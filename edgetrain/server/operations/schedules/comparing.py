@@ -34,8 +34,11 @@ from edgetrain.server.operations.schedules.budgets import estimate_evaluation
 from edgetrain.server.operations.schedules.evidence import read_terms
 from edgetrain.server.operations.schedules.services import RetrainingStores, drive_execution, explain_failure
 from edgetrain.server.operations.schedules.training import advise_rollout, end_failed
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.new_tests import explain_known_tests
 from edgetrain.storage.base import find_record
 
 
@@ -70,8 +73,12 @@ def compare_with_live(stores: RetrainingStores, schedule: TaskSchedule, attempt:
         return read_result(stores, evaluation.run_id)
 
     pair = VersionPair(read_run_record(stores.runs, attempt.id), new, attempt.live_version, attempt.place, attempt.id)
+    obstacle = None
+    if pair.place == "cloud" and pair.live_version is not None and (index := find_index(stores.data, new.task)):
+        live = read_manifest(stores.models, new.task, pair.live_version)
+        obstacle = explain_known_tests(index, live, stores.models.get)
     # An `Evaluation` in place of results is the run that `measure_pair` still needs.
-    results = measure_pair(stores, pair, find_result)
+    results = obstacle or measure_pair(stores, pair, find_result)
     if not isinstance(results, Evaluation):
         return _conclude(stores, schedule, attempt, pair, results)
     if results.run_id in attempt.evaluations:  # it is still running

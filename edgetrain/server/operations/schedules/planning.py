@@ -29,6 +29,7 @@ from edgetrain.server.state.live_version import choose_base, find_live_version, 
 from edgetrain.server.state.schedules import get_epsilon, summarise_schedule
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.inputs import parse_as, parse_input
+from edgetrain.server.validation.new_tests import explain_known_tests
 from edgetrain.server.validation.places import (
     choose_place,
     explain_incomparable,
@@ -139,7 +140,7 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
     spec = read_program(stores.models, index)[1]
     # The run normally starts from the live version, and `remark` says why if it does not. If only the task's devices
     # could train, they become its cohort.
-    given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
+    given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, index, spec)
     given = add_task_devices(stores, given, datetime.fromisoformat(attempt.due_at).timestamp())
     # The id ends in eight hexadecimal digits. So each attempt has its own seed, and the same one if it is planned
     # again.
@@ -198,6 +199,8 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
     index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
     if (why := explain_unmeasurable(manifest, run, index, stores.sites.site)) is not None:
         return attempt.end("needs_person", f"{why}: measure it on a public test set")
+    if not run.devices and (why := explain_known_tests(index, manifest, stores.models.get)) is not None:
+        return attempt.end("needs_person", f"{why}: import new examples, or promote a version that has started anew")
     needed = budgets.estimate_evaluation(run)
     if (why := budgets.explain_spent_budget(entry, needed)) is not None:
         return attempt.end("budget_spent", why)
@@ -213,7 +216,8 @@ def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Atte
             f"version: run `edgetrain models promote {attempt.task} --version {attempt.live_version}`",
         )
     # By default, a schedule's new version may not be worse than the live one by any margin.
-    given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version)
+    index = find_index(stores.data, attempt.task)
+    given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version, index)
     training = parse_as(TrainingInput, given)
     dollars_per_second = budgets.price_job(training.instance_type or instance_type, 1)
     if (why := budgets.explain_spent_budget(entry, dollars_per_second * budgets.MIN_JOB_SECONDS)) is not None:

@@ -11,7 +11,7 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.federated import weights
 from edgetrain.inputs import Sound, Windows
 from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.side_history import OTHER_SETTINGS, SideHistory
+from edgetrain.sdk.data.side_history import SideHistory
 from edgetrain.sdk.data.stored_sides import find_sides
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tasks import edited
@@ -30,7 +30,7 @@ class Imports:
         self.trained = set()
 
     def add(self, kind, seed=0, **options):
-        """Return the caveats of a further import, and the rows or files that it tests on."""
+        """Return what earlier models know of a further import's test set, and the rows or files that it has."""
         task = edited(("p", "q"), x=TensorSpec(name="x", shape=kind.shape))
         task = task.changed(preprocessing={INPUT_KIND: kind.to_json()}, task_origin=self.origin)
         options["audio" if kind.kind == "audio" else "csv"] = self.folder
@@ -38,7 +38,7 @@ class Imports:
         sides = find_sides(self.federation.data, index, self.history.known, is_trained=True)
         self.history = SideHistory(self.history.known.merge(sides), (*self.history.datasets, index.dataset_id))
         self.trained |= self.identify(index.clients)
-        return index.earlier_caveats, self.identify(index.client_tests)
+        return tuple(index.trained_tests.values()), self.identify(index.client_tests)
 
     def identify(self, parts):
         x = np.concatenate([weights.decode_as_views(self.federation.data.get(one.key))["x"] for one in parts])
@@ -66,17 +66,17 @@ def test_rows_keep_their_sides_when_logs_are_added_and_settings_change(imports, 
     _, first = imports.add(LOGS)
     write_log(imports.folder / "Zoë" / "june.csv", 2000)  # is read first
     for kind in (LOGS.model_copy(update=change), LOGS):
-        caveats, tested = imports.add(kind)
-        assert (caveats, tested & imports.trained) == ((), set())
+        known, tested = imports.add(kind)
+        assert (known, tested & imports.trained) == ((), set())
         assert len(first & tested) > len(first) / 3
         assert max(tested) > 2000
 
 
-def test_a_lost_channel_gets_a_warning_unless_whole_clients_test(imports):
+def test_a_lost_channel_makes_versions_not_comparable_unless_whole_clients_test(imports):
     for channel in "ab":
         write_log(imports.folder / "ann.csv", 0, channel)
-        caveats, _ = imports.add(kind := LOGS.model_copy(update={"channels": (channel,), "hop": ord(channel) - 90}))
-    assert OTHER_SETTINGS in caveats
+        known, _ = imports.add(kind := LOGS.model_copy(update={"channels": (channel,), "hop": ord(channel) - 90}))
+    assert known == (None,)
     write_log(imports.folder / "ben.csv", 2000)
     assert imports.add(kind, test_clients="ben")[0] == ()
 
@@ -88,7 +88,7 @@ def test_sounds_keep_their_sides_when_they_grow_and_settings_change(imports):
             (folder := imports.folder / "ann" / "pq"[number % 2]).mkdir(parents=True, exist_ok=True)
             sound = np.random.default_rng(number).uniform(-1, 1, samples) * number / 100
             soundfile.write(folder / f"{number}.wav", sound, 16_000)
-        caveats, tested = imports.add(Sound(window=window, hop=8000), seed)
-        assert (caveats, tested & imports.trained) == ((), set())
+        known, tested = imports.add(Sound(window=window, hop=8000), seed)
+        assert (known, tested & imports.trained) == ((), set())
         assert earlier <= tested
         earlier = tested

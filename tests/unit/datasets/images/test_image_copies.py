@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from edgetrain.datasets.images.copies import HASH_BYTES, CopyIndex, fingerprint_file, fingerprint_pixels, group_copies
+from edgetrain.inputs.images.copies import HASH_BYTES, CopyIndex, fingerprint_file, fingerprint_pixels, group_copies
 from edgetrain.inputs.images.decoding import ORIENTATION, OwnImage, resize
 
 

@@ -401,7 +401,7 @@ def test_a_removed_schedule_is_charged_and_promotes_nothing(cloud):
 @pytest.mark.parametrize(("given", "base"), [({}, None), ({"base_version": "live"}, 1), ({"base_version": 7}, 7)])
 def test_a_learner_starts_anew_unless_a_version_is_named(cloud, given, base):
     spec = SimpleNamespace(learner=SimpleNamespace(name="trees"))
-    assert choose_base(cloud.models, {"task": "toy", **given}, 1, spec)[0].get("base_version") == base
+    assert choose_base(cloud.models, {"task": "toy", **given}, 1, None, spec)[0].get("base_version") == base
 
 
 @pytest.fixture

@@ -39,6 +39,7 @@ USED |= {
     "min_devices",
     "device_goal",
     "same_devices_as",
+    "compared_with",
     "over_select",
 }
 USED |= {"device_wait_seconds", "round_timeout_seconds", "max_concurrency", "updates_per_tile", "rounds_per_execution"}

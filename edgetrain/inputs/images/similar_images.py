@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.datasets.images.copies import SIDE
+from edgetrain.inputs.images.copies import SIDE
 
 #: Images are compared with all others in blocks of at most this many, so the time is proportional to their number.
 BLOCK: Final = 512

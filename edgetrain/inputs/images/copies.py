@@ -84,6 +84,19 @@ def read_brightness(fingerprints: Sequence[Fingerprint]) -> npt.NDArray[np.uint8
     return stacked[:, HASH_BYTES : HASH_BYTES + SIDE**2].reshape(-1, SIDE, SIDE)
 
 
+def find_lookalikes(fingerprints: Sequence[Fingerprint], others: Sequence[Fingerprint]) -> npt.NDArray[np.bool_]:
+    """Return which images may be copies of one of the `others`, even if many of those look alike."""
+    among = np.frombuffer(b"".join(others), np.uint8).reshape(-1, FINGERPRINT_BYTES)[:, HASH_BYTES:]
+
+    def has_lookalike(fingerprint: Fingerprint) -> bool:
+        thumbnail = np.frombuffer(fingerprint, np.uint8, offset=HASH_BYTES).astype(np.int16)
+        if not _has_contrast(thumbnail):
+            return fingerprint in others
+        return bool((np.abs(among - thumbnail).max(axis=1) <= TOLERANCE).any())
+
+    return np.fromiter(map(has_lookalike, fingerprints), np.bool_)
+
+
 def group_copies(fingerprints: Sequence[Fingerprint]) -> list[int]:
     """Return for each image the position of the first image of its group. An original has its own position.
 
