@@ -93,6 +93,9 @@ class ArraySource(ClientSource):
             raise DataFileInvalid(
                 f"client {client} has no weights: expected (x, y, sample_weight) for all clients, or for none"
             )
+        # Whole numbers would look like classes.
+        if self._task.kind == "regression" and y.dtype.kind in "iu":
+            y = y.astype(np.float64)
         return ClientRows(client, f"client {client}", (x, y, weights[0] if weights else None))
 
 

@@ -38,14 +38,14 @@ AT_EACH_END: Final = 24
 #: Unless this share of a column's values repeat, it numbers rows, of which a few were entered twice.
 MIN_REPEATED: Final = 0.05
 #: The fewest different ids, by what the column's name says.
-MIN_IDS: Final = {Naming.PERSON: 5, Naming.MAYBE_PERSON: 5, Naming.THING: 8, Naming.UNKNOWN: FEW}
+MIN_IDS: Final = {Naming.PERSON: 5, Naming.MAYBE_PERSON: 5, Naming.THING: 8, Naming.UNKNOWN: 10}
 #: The likeness below which a label and an input are nearly constant, and below which either is related at all.
 CONSTANT_LABEL: Final = 0.3
 CONSTANT_INPUT: Final = 0.5
 RELATED: Final = 0.9
 #: A likeness counts if the distances differ by this many standard errors.
 MIN_ERRORS: Final = 4
-#: Rows with neighbouring values are at least this fraction as far apart as any two, unless the column is a measurement.
+#: Another column changes smoothly if rows with neighbouring values are less than this fraction as far apart as any two.
 NOT_SMOOTH: Final = 0.6
 #: An id is nested in another if this share of the pairs of its rows have the same value of the other.
 NESTED: Final = 0.95
@@ -240,39 +240,53 @@ class _Sample:
         count = len(column.different)
         if naming == Naming.ORDINARY or count < MIN_IDS[naming]:
             return None
-        if not column.words and naming < Naming.PERSON and ((column.different % 1).any() or not column.is_code):
-            return None
+        if not column.words and naming < Naming.PERSON:
+            needs_code = naming == Naming.UNKNOWN or (naming == Naming.THING and is_input)
+            if (column.different % 1).any() or (needs_code and not column.is_code):
+                return None
         rows = self._originals[~np.isnan(column.values[self._originals])]
         ids = column.ranks[rows]
         at_clients = ids + count * self.clients[rows]
         # A column that only describes the clients names no sources within them.
         if not do_repeat(ids, self.rate) or len(np.unique(at_clients)) == len(np.unique(self.clients[rows])):
             return None
-        pairs, neighbours, strangers = _draw_pairs(rows, ids)
-        others = [one for one in self.columns if one is not column and len(one.different) > 1]
-        likeness = {one.name: _measure_likeness(one, pairs, neighbours, strangers) for one in others}
-        of_label = min((likeness.pop(name) for name in [*likeness] if plain(name) == self.label), default=1.0)
-        constant = sum(one < CONSTANT_INPUT for one in likeness.values())
-        has_constant_inputs = constant >= max(2, len(likeness) / 2)
-        is_related = min([of_label, *likeness.values()]) < RELATED
-        is_opaque = column.is_code or count > MAX_CATEGORIES
         # Numbers that start again at each client repeat, too, but only between clients.
         repeats_within = do_repeat(at_clients, self.rate)
-        if naming == Naming.PERSON or (naming == Naming.MAYBE_PERSON and column.is_code and column.words):
-            is_id = repeats_within or is_related
-        elif naming > Naming.UNKNOWN and (is_opaque or count > FEW):
-            is_id = is_related or (repeats_within and not is_input and count >= FEW)
-        elif naming > Naming.UNKNOWN:
-            is_id = has_constant_inputs or (of_label < CONSTANT_LABEL and constant > 0)
-        elif is_opaque:
-            is_id = (
-                of_label < CONSTANT_LABEL
-                or has_constant_inputs
-                or (is_related and not is_input and count > MAX_CATEGORIES)
-            )
-        else:
-            is_id = of_label < CONSTANT_LABEL and has_constant_inputs
-        return _Candidate(column, pairs, of_label) if is_id else None
+        pairs = _draw_pairs(rows, ids)
+        others = [one for one in self.columns if one is not column and len(one.different) > 1]
+        distances = {one.name: [*map(one.measure_distances, pairs)] for one in others}
+        smooth = {name for name, (_, beside, apart) in distances.items() if beside.mean() < NOT_SMOOTH * apart.mean()}
+        likeness = {name: 1.0 if name in smooth else _measure_likeness(*one[:2]) for name, one in distances.items()}
+        # If most of what depends on a number changes smoothly with it, it tells a time or a place.
+        may_be_measured = not column.words and (naming == Naming.UNKNOWN or not repeats_within)
+        if may_be_measured and len(smooth) > sum(one < RELATED for one in likeness.values()):
+            return None
+        of_label = min((likeness.pop(name) for name in [*likeness] if plain(name) == self.label), default=1.0)
+        is_id = _weigh(column, of_label, [*likeness.values()], repeats_within=repeats_within, is_input=is_input)
+        return _Candidate(column, pairs[0], of_label) if is_id else None
+
+
+def _weigh(
+    column: _Column, of_label: float, of_inputs: Sequence[float], *, repeats_within: bool, is_input: bool
+) -> bool:
+    """Return whether a column's name, its values and its likeness in the others together show an id.
+
+    `repeats_within` says that its values repeat within a client, and `is_input` that a model would otherwise get it.
+    """
+    count = len(column.different)
+    constant = sum(one < CONSTANT_INPUT for one in of_inputs)
+    has_constant_inputs = constant >= max(2, len(of_inputs) / 2)
+    has_constant_label = of_label < CONSTANT_LABEL
+    is_related = min([of_label, *of_inputs]) < RELATED
+    if column.naming == Naming.PERSON or (column.naming == Naming.MAYBE_PERSON and column.words and column.is_code):
+        return repeats_within or is_related
+    if column.naming > Naming.UNKNOWN:
+        if column.is_code or count > FEW:
+            return is_related or (repeats_within and not is_input and count >= FEW)
+        return has_constant_inputs or (has_constant_label and constant > 0)
+    if (column.is_code and count >= FEW) or count > MAX_CATEGORIES:
+        return has_constant_label or has_constant_inputs or (is_related and not is_input and count > MAX_CATEGORIES)
+    return has_constant_label and has_constant_inputs and (column.is_code or count >= FEW)
 
 
 def _draw_pairs(rows: Array, ids: Array) -> tuple[Array, Array, Array]:
@@ -294,12 +308,11 @@ def _draw_pairs(rows: Array, ids: Array) -> tuple[Array, Array, Array]:
     return same, neighbours, strangers
 
 
-def _measure_likeness(other: _Column, pairs: Array, neighbours: Array, strangers: Array) -> float:
-    """Return a column's likeness in the `other` one, or 1 if that may be chance, or the other changes smoothly."""
-    within, beside, apart = map(other.measure_distances, (pairs, neighbours, strangers))
+def _measure_likeness(within: Array, beside: Array) -> float:
+    """Return the likeness from the distances of rows with the same and with neighbouring ids; 1 if it may be chance."""
     gain = beside - within
     is_clear = gain.mean() * len(gain) ** 0.5 > MIN_ERRORS * gain.std()
-    return float(within.mean() / beside.mean()) if is_clear and beside.mean() >= NOT_SMOOTH * apart.mean() else 1.0
+    return float(within.mean() / beside.mean()) if is_clear else 1.0
 
 
 def _is_code(word: str) -> bool:

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import has_few_combinations
+from edgetrain.common.equal_rows import has_few_combinations, hash_rows
 
 #: To bound the time, a sample of the pairs of rows and of the columns is checked, and of a long table some `CHUNKS`
 #: with `MAX_ROWS` together. With fewer than `MIN_PAIRS` pairs, `is_log` never takes rows for a log.
@@ -45,6 +45,10 @@ WINDOWS: Final = 32
 MAX_HOPS: Final = 64
 #: The fewest different numbers in an overlap. With fewer, it may be chance, such as a run of zeros.
 SHARED: Final = 4
+#: Floats are classes only if there are at most this many different ones.
+MAX_CLASSES: Final = 20
+#: Sorted numbers go back at fewer than this share of their steps.
+MAX_RESTARTS: Final = 0.05
 #: Clients are sources if there are this many, and this many for each class.
 MIN_CLIENTS: Final = 5
 MIN_CLIENTS_OF_A_CLASS: Final = 3
@@ -64,8 +68,21 @@ def are_ordered(x: Array, y: Array, order: Array | None = None) -> bool:
         x, y = x[rows], y[rows]
     flat = x.reshape(len(x), -1)
     # A list of all combinations changes one column at a time, too, but a model can recognise nothing in it.
-    is_logged = is_log(flat, y.reshape(len(y), -1)) and not has_few_combinations(flat, len(flat))
+    is_logged = is_log(flat, y.reshape(len(y), -1)) and not (
+        len(np.unique(hash_rows(flat))) == len(flat) and has_few_combinations(flat, len(flat))
+    )
     return is_logged or find_overlap(x) is not None
+
+
+def is_sorted_in_groups(y: Array) -> bool:
+    """Return whether numbers are sorted within groups, such as prices by town. A countdown has even steps instead."""
+    labels = y.reshape(len(y), -1)[:MAX_ROWS, 0]
+    if read_labels(labels)[1]:
+        return False
+    steps = np.diff(labels)
+    steps = steps[steps != 0]
+    is_even = 2 * np.count_nonzero(np.isclose(steps, np.median(steps), rtol=0.01)) > len(steps)
+    return bool(min(np.mean(steps > 0), np.mean(steps < 0)) < MAX_RESTARTS and not is_even)
 
 
 def are_clients_sources(clients: Sequence[tuple[Array, Array]]) -> bool:
@@ -105,10 +122,10 @@ def are_clients_sources(clients: Sequence[tuple[Array, Array]]) -> bool:
 def read_labels(labels: Array) -> tuple[Array, bool]:
     """Return each label's rank among the different ones, and whether they are classes.
 
-    Floats with fewer than about `MIN_PAIRS` rows for each value are numbers.
+    Floats are numbers, unless they have few values, each with about `MIN_PAIRS` rows.
     """
     ranks = np.unique(labels, return_inverse=True)[1]
-    return ranks, bool(labels.dtype.kind != "f" or ranks.max() * MIN_PAIRS <= len(labels))
+    return ranks, bool(labels.dtype.kind != "f" or ranks.max() <= min(MAX_CLASSES, len(labels) / MIN_PAIRS))
 
 
 def is_log(rows: Array, labels: Array) -> bool:

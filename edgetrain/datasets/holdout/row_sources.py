@@ -19,10 +19,11 @@ from edgetrain.common.text.option_words import option
 from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, take_rows
 from edgetrain.datasets.holdout.id_names import Naming
 from edgetrain.datasets.holdout.ids import MIN_IDS, do_repeat
-from edgetrain.datasets.holdout.neighbours import are_clients_sources, are_ordered, read_labels
+from edgetrain.datasets.holdout.neighbours import are_clients_sources, read_labels
 from edgetrain.datasets.holdout.row_stretches import cut_stretches, mark_later, name_stretches
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
+from edgetrain.datasets.holdout.timelines import Timeline, find_timeline
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.tasks.base import Task
@@ -38,8 +39,11 @@ ENOUGH: Final = 0.25
 MAX_RUN: Final = 0.4
 #: Stretches are kept so short that the test set has about this many.
 FEW_STRETCHES: Final = 6
+#: With fewer later stretches there is hardly an interval, so the test set is drawn from all.
+MIN_STRETCHES: Final = 3
 #: The default test set grows up to this share, if it needs that to have every class.
 MAX_SHARE: Final = 0.3
+TRIED_SHARES: Final = 5
 #: Later rows have a class if its share of them is within this factor of its share of all rows.
 MAX_IMBALANCE: Final = 3
 #: The fields of `ClientRows` that have an entry for each row.
@@ -51,7 +55,7 @@ class ClientRows:
     """Some or all of a client's examples. `where` names their place in messages.
 
     Attributes:
-        times: each row's time, if a table has a clock.
+        times: each row's time, if a table has a clock that does not restart.
         order: the rows from the oldest to the latest, if that is not their order.
         sources: each row's source. A reader gives only ids.
         later: which rows are the last stretches, if these are tested.
@@ -97,7 +101,7 @@ def join_rows(pieces: Sequence[ClientRows], client: str, where: str) -> ClientRo
 
 @dataclass(frozen=True)
 class _Plan:
-    """What the sources are. `totals` counts the examples by label, and `share` is that of the later ones."""
+    """What the sources are. `totals` counts the examples by class, and `share` is that of the later ones."""
 
     kind: Literal["rows", "ids", "clients", "later", "stretches"]
     totals: Counter[float] | None = None
@@ -122,12 +126,12 @@ class RowSources:
         self.is_certain = hold_out.sources is not None
         self._kinds = Counter[str]()
         self._keys = [np.empty(0, np.int64)]
-        # The starts of the stretches of the clients that have decided, until their turn comes.
-        self._starts: dict[str, Array] = {}
+        # The timeline and the stretches of each client that has decided, until its turn comes.
+        self._cuts: dict[str, tuple[Timeline, Array]] = {}
 
     def mark(self, clients: Iterable[ClientRows]) -> Iterator[ClientRows]:
         """Yield each client's rows with their `sources`. Those that have some already keep them as their ids."""
-        rest = map(_choose_order, clients)
+        rest = iter(clients)
         first = deque[ClientRows]()
         size = 0
         while size < MAX_BYTES and len(first) < MAX_CLIENTS and (rows := next(rest, None)) is not None:
@@ -154,11 +158,10 @@ class RowSources:
         """Return the line that says which sources were found, if any were."""
         if not self._kinds:
             return []
-        later = "the last are tested" if self._hold_out.share else "they count in stretches"
         what = {
             "ids": f"Rows with the same {self.column} stay together",
             "clients": "The label hardly changes within a client, so each client's examples stay together",
-            "later": f"Neighbouring examples resemble each other, so {later}",
+            "later": "Neighbouring examples resemble each other, so the last stretches of them are tested",
             "stretches": "Neighbouring examples resemble each other, so stretches of them stay together",
         }[self._kinds.most_common(1)[0][0]]
         count = len(np.unique(np.concatenate(self._keys)))
@@ -173,43 +176,57 @@ class RowSources:
         if hold_out.sources == NO_SOURCES:
             return _Plan("rows")
         clients = [rows for rows in clients if _can_compare(rows)]
-        examples = [_sort(rows) for rows in clients]
-        if not hold_out.last and hold_out.share and are_clients_sources(examples):
+        timelines = [_find_timeline(rows) for rows in clients]
+        # Meters of very different sizes have nearly constant labels, too, but a model is for their later days.
+        has_series = any(
+            timeline.is_ordered and rows.times is not None and (rows.examples[1] != rows.examples[1][0]).any()
+            for rows, timeline in zip(clients, timelines, strict=True)
+        )
+        may_test_clients = hold_out.share and not (hold_out.last or has_series)
+        if may_test_clients and are_clients_sources([rows.examples[:2] for rows in clients]):
             return _Plan("clients")
-        sizes = [len(y) for _, y in examples]
-        ordered = sum(size for size, (x, y) in zip(sizes, examples, strict=True) if are_ordered(x, y))
-        if ordered <= ENOUGH * sum(sizes):
+        sizes = np.array([len(rows.examples[1]) for rows in clients])
+        if sizes @ [timeline.is_ordered for timeline in timelines] <= ENOUGH * sizes.sum():
             return _Plan("rows")
-        labels = np.concatenate([y.reshape(len(y), -1)[:, 0] for _, y in examples])
-        totals = None
-        if read_labels(labels)[1]:
-            totals = Counter(dict(zip(*(one.tolist() for one in np.unique(labels, return_counts=True)), strict=True)))
+        labels = [_take_first_label(rows.examples[1]) for rows in clients]
         share = hold_out.share
-        is_default = isinstance(hold_out, ImportHoldOut) and hold_out.is_default
-        if isinstance(hold_out, ImportHoldOut):
-            share = hold_out.choose_share(sum(sizes) * count // len(sizes))
-        plan = _Plan("later", totals, share, count)
-        starts = [self._cut(plan, *one) for one in examples]
-        self._starts |= {rows.client: one for rows, one in zip(clients, starts, strict=True)}
-        if hold_out.last or not share:
-            return plan
-        for tried in np.linspace(share, MAX_SHARE, 5).tolist() if is_default else [share]:
-            later = np.concatenate([mark_later(one, size, tried) for one, size in zip(starts, sizes, strict=True)])
-            if later.mean() >= share / 2 and (totals is None or _has_all_classes(labels, later)):
-                return replace(plan, share=tried)
+        if share and isinstance(hold_out, ImportHoldOut):
+            share = hold_out.choose_share(int(sizes.mean() * count))
+        plan = _Plan("later" if share else "stretches", _count_classes(np.concatenate(labels)), share, count)
+        cuts = [(one, self._cut(plan, rows, one)) for rows, one in zip(clients, timelines, strict=True)]
+        self._cuts |= {rows.client: cut for rows, cut in zip(clients, cuts, strict=True)}
+        return plan if hold_out.last or not share else self._choose_later(plan, cuts, labels)
+
+    def _choose_later(self, plan: _Plan, cuts: Sequence[tuple[Timeline, Array]], labels: Sequence[Array]) -> _Plan:
+        """Return the plan with the smallest share whose last stretches make a fair test, or one that draws them."""
+        is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_default
+        for share in np.linspace(plan.share, MAX_SHARE, TRIED_SHARES).tolist() if is_default else [plan.share]:
+            masks = []
+            stretches = 0
+            for (timeline, starts), own in zip(cuts, labels, strict=True):
+                is_later = mark_later(starts, len(own), share)
+                stretches += int(is_later[starts].sum())
+                masks.append(timeline.restore(is_later))
+            later = np.concatenate(masks)
+            is_large = later.mean() >= plan.share / 2 and stretches * plan.clients >= MIN_STRETCHES * len(cuts)
+            if is_large and (plan.totals is None or _has_all_classes(np.concatenate(labels), later)):
+                return replace(plan, share=share)
         return replace(plan, kind="stretches")
 
-    def _cut(self, plan: _Plan, x: Array, y: Array) -> Array:
-        """Return the starts of the stretches of one client's examples, which are in the order of time."""
-        labels, ranks = np.unique(y.reshape(len(y), -1)[:, 0], return_inverse=True)
+    def _cut(self, plan: _Plan, rows: ClientRows, timeline: Timeline) -> Array:
+        """Return the starts of a client's stretches, in the order of time."""
+        x, y = map(timeline.take, rows.examples[:2])
+        labels, ranks = np.unique(_take_first_label(y), return_inverse=True)
         max_runs = np.full(len(y), MAX_RUN * len(y))
         if plan.totals is not None:
-            of_classes = MAX_RUN * np.maximum([plan.totals[one] for one in labels.tolist()], np.bincount(ranks))[ranks]
+            totals = np.array([plan.totals[one] for one in labels.tolist()]) * len(y) / len(rows.examples[1])
+            of_classes = MAX_RUN * np.maximum(totals, np.bincount(ranks))[ranks]
             # The user wants the last rows of every client, even of one that has a single run.
             max_runs = np.minimum(max_runs, of_classes) if self._hold_out.last else of_classes
         tested = (plan.share or HoldOut.share) * len(y)
         max_length = int(tested * min(1, plan.clients / FEW_STRETCHES))
-        return cut_stretches(x, ranks, max_runs, max_length, are_classes=plan.totals is not None)
+        starts = cut_stretches(x, ranks, max_runs, max_length, are_classes=plan.totals is not None)
+        return starts if timeline.ticks is None else np.asarray(timeline.ticks[starts])
 
     def _apply(self, plan: _Plan, rows: ClientRows) -> ClientRows:
         x, y, _ = rows.examples
@@ -219,12 +236,14 @@ class RowSources:
             return replace(rows, sources=None)
         if plan.kind == "clients" or not _can_compare(rows):
             return replace(rows, sources=np.repeat(name_sources([rows.client]), len(y)))
-        x, y = _sort(rows)
-        starts = self._starts.pop(rows.client, None)
-        starts = self._cut(plan, x, y) if starts is None else starts
-        places = slice(None) if rows.order is None else np.argsort(rows.order)
-        later = mark_later(starts, len(y), plan.share) if plan.kind == "later" else None
-        return replace(rows, sources=name_stretches(x, starts)[places], later=None if later is None else later[places])
+        if (cut := self._cuts.pop(rows.client, None)) is None:
+            timeline = _find_timeline(rows)
+            cut = timeline, self._cut(plan, rows, timeline)
+        timeline, starts = cut
+        firsts = starts if timeline.order is None else timeline.order[starts]
+        sources = np.repeat(name_stretches(x[firsts]), np.diff(starts, append=len(y)))
+        later = timeline.restore(mark_later(starts, len(y), plan.share)) if plan.kind == "later" else None
+        return replace(rows, sources=timeline.restore(sources), later=later)
 
 
 def find_test_sources(x: Array, y: Array, sources: str | None) -> Sources | None:
@@ -240,19 +259,20 @@ def _can_compare(rows: ClientRows) -> bool:
     return are_numbers and len(x) > 1 and min(x.size, y.size) > 1
 
 
-def _choose_order(rows: ClientRows) -> ClientRows:
-    """Return the rows without the order of their times, unless they resemble their neighbours in it.
-
-    A person's visits may be in a row, although their dates are far apart.
-    """
-    is_useful = rows.order is not None and rows.sources is None and are_ordered(*rows.examples[:2], rows.order)
-    return rows if is_useful else replace(rows, order=None)
+def _find_timeline(rows: ClientRows) -> Timeline:
+    return find_timeline(*rows.examples[:2], rows.times, rows.order)
 
 
-def _sort(rows: ClientRows) -> tuple[Array, Array]:
-    """Return a client's inputs and labels in the order of time."""
-    x, y, _ = rows.examples
-    return (x, y) if rows.order is None else (x[rows.order], y[rows.order])
+def _take_first_label(y: Array) -> Array:
+    return y.reshape(len(y), -1)[:, 0]
+
+
+def _count_classes(labels: Array) -> Counter[float] | None:
+    """Return the number of examples of each class, or None if the labels are numbers."""
+    if not read_labels(labels)[1]:
+        return None
+    classes, counts = np.unique(labels, return_counts=True)
+    return Counter(dict(zip(classes.tolist(), counts.tolist(), strict=True)))
 
 
 def _are_enough(ids: Sources) -> bool:

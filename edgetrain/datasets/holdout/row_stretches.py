@@ -53,19 +53,19 @@ def cut_stretches(x: Array, labels: Array, max_runs: Array, max_length: int, *, 
     return _join_short(np.flatnonzero(may_start), jumps, length)
 
 
-def name_stretches(x: Array, starts: Array) -> Sources:
-    """Return each example's key, which follows from the first example of its stretch, and so stays as a log grows."""
-    keys = hash_rows(x[starts])
+def name_stretches(firsts: Array) -> Sources:
+    """Return the keys of stretches from the inputs of their first examples, so that they stay as a log grows."""
+    keys = hash_rows(firsts)
     order = np.argsort(keys, kind="stable")
     # Stretches that begin with equal inputs are numbered.
     keys[order] += (np.arange(len(keys)) - np.searchsorted(keys[order], keys[order])).astype(np.uint64)
-    return np.repeat(~keys.view(np.int64), np.diff(starts, append=len(x)))
+    return ~keys.view(np.int64)
 
 
 def mark_later(starts: Array, count: int, share: float) -> Mask:
     """Return which of `count` examples are in the last stretches that come nearest to a share of them.
 
-    That is none if the last stretch is much longer than the share, and has most of the examples.
+    That is none if the last stretch has most of the examples.
     """
     sizes = count - starts[1:]
     sizes = sizes[sizes <= max(1 / 2, (1 + share) / 2) * count]

@@ -111,9 +111,11 @@ class Sides:
         if first_x is not None:
             earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
         if sources is not None and later is not None:
-            # A log that grows trains on its earlier test rows. Equal inputs may be new readings, and so prove nothing.
-            _, places, counts = np.unique(rows.inputs, return_inverse=True, return_counts=True)
-            is_new = later & ~np.isin(sources, sources[(earlier < TEST) & (counts[places] == 1)])
+            # A log that grows trains on its earlier test rows. An input that recurs may be a new reading.
+            has_trained = (earlier < TEST) & later
+            if has_trained.any():
+                has_trained &= ~np.isin(rows.inputs, rows.inputs[~later])
+            is_new = later & ~np.isin(sources, sources[has_trained])
             if is_new.any() or not later.any():
                 return np.asarray(is_new)
         if sources is not None:

@@ -313,8 +313,9 @@ class TableSource(ClientSource):
     def _order(self, rows: ClientRows, findings: _Findings) -> ClientRows:
         """Return rows with the order of their times. If the user tests on the last ones, they are put into it."""
         order = order_by_time(rows.times, findings.remarks if self._hold_out.last else Remarks())
-        rows = replace(rows, times=None)
-        if order is None or (np.diff(order) == 1).all():
+        if order is None:
+            return replace(rows, times=None)
+        if (np.diff(order) == 1).all():
             return rows
         return rows.select(order) if self._hold_out.last else replace(rows, order=order)
 
