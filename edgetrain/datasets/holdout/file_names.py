@@ -99,7 +99,12 @@ def refuse_source_column(column: str | None, why: str) -> None:
 def read_names(files: Sequence[NamedFile], *, are_sounds: bool = False) -> list[Naming]:
     """Return what each file's name says, among the names of the others."""
     stems = [file.stem.lower() for file in files]
-    bare = [CHANGED.sub("", EXPORTED.sub("", stem)) or stem for stem in stems]
+    exported = [EXPORTED.sub("", stem) or stem for stem in stems]
+    known = {*exported}
+    # What is left must name a photograph: by a number, or as another file does. `corn_crop7` is no copy of `corn`.
+    bare = [
+        name if (name := CHANGED.sub("", stem)) in known or any(map(str.isdigit, name)) else stem for stem in exported
+    ]
     numbered = [NUMBERED_COPY.fullmatch(stem) for stem in stems]
     if len({match[1] for match in numbered if match}) > 1:
         bare = [match[1] if match else name for match, name in zip(numbered, bare, strict=True)]

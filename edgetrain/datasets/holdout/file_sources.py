@@ -154,6 +154,8 @@ def _find_together(files: Files, share: float) -> FileSources:
     originals, series, is_frame = map(np.array, zip(*namings, strict=True))
     is_stated = np.array([bool(file.source) for file in files.named])
     copies = _link(np.arange(len(namings)), _pair_equal(files.contents))
+    # An export may have given all images one name.
+    originals[find_dominant(originals, files.classes)] = ""
     photographs = _link(copies, _pair_equal(originals, originals != ""))
     named = _link(photographs, _pair_equal(series, series != ""))
     # One speaker, or one subfolder with all files, says nothing about a file. Numbered frames still give an order.

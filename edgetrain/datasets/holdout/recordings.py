@@ -97,8 +97,8 @@ class Recordings:
             # A file that is a source by itself keeps its own draw.
             linked = sources.choose_test(sides, hold_out, client, rows, earlier, None)
             return np.where(sources.is_linked[rows], linked, tested)
-        # With `is_apart`, one client's sources must not decide how another's files are divided.
-        if sources is None or (self._is_apart and not sources.is_linked[rows].any()):
+        # Single files go by their own draws, as at an owner. With `is_apart`, only the client's own links count.
+        if sources is None or not sources.is_linked[rows if self._is_apart else slice(None)].any():
             return sides.choose(hold_out, client, self._keys[rows], draw_by_content(digests, hold_out.seed), earlier)
         return sources.choose_test(sides, hold_out, client, rows, earlier, self.classes[rows])
 

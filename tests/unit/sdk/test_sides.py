@@ -397,7 +397,7 @@ def import_photographs(federation, folder, kind, sizes, clients):
 def test_a_photograph_has_one_side_in_every_size(federation, tmp_path, kind):
     index, before = import_photographs(federation, tmp_path, kind, (128, 192), 3)
     assert sorted(number for side in before for number in side) == [*range(40)]
-    assert "Copies of other examples, each kept with its original in training or test: 40" in index.notes
+    assert index.notes[-1].startswith("Images of one clip, person or photograph stay together: 40 sources")
     train(federation, index)
     later, after = import_photographs(federation, tmp_path, kind, (160,), 2)
     assert (after, later.trained_tests) == (before, {})
