@@ -26,6 +26,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
+from edgetrain.contracts.versions import SIMULATION
 from edgetrain.datasets.holdout.known_sides import ENTRY, NOTHING_KNOWN, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.notes import Note
@@ -60,6 +61,7 @@ class _Use(NamedTuple):
     key: str
     dataset_id: str | None
     spec_key: str | None = None
+    is_simulated: bool = False
 
 
 @dataclass(frozen=True)
@@ -109,15 +111,19 @@ class SideHistory:
             known = (find_sides(data, current, known, is_trained=False) or NOTHING_KNOWN).merge(known)
         return known
 
-    def with_dataset(self, data: ObjectStore, task: str, dataset_id: str) -> "SideHistory":
-        """Return the history after a model has trained on a data set, if that exists."""
+    def with_dataset(self, data: ObjectStore, task: str, dataset_id: str, *, is_simulated: bool) -> "SideHistory":
+        """Return the history after a model has trained on a data set, if that exists.
+
+        That of a simulation counts as the oldest, so that it moves no example that the task's models have used.
+        """
         # Consecutive uses of one data set read it only once.
         if (dataset_id,) == self.datasets[-1:] or (index := find_dataset(data, task, dataset_id)) is None:
             return self
-        datasets = (*self.datasets, dataset_id)
+        datasets = (dataset_id, *self.datasets) if is_simulated else (*self.datasets, dataset_id)
         if (sides := find_sides(data, index, self.known, is_trained=True)) is None:
             return replace(self, datasets=datasets, unreadable=(*self.unreadable, dataset_id))
-        return replace(self, datasets=datasets, known=self.known.merge(sides))
+        known = NOTHING_KNOWN.merge(sides).merge(self.known) if is_simulated else self.known.merge(sides)
+        return replace(self, datasets=datasets, known=known)
 
     def list_other_settings(self, data: ObjectStore, task: str, settings: Mapping[str, Any]) -> list[Mapping[str, Any]]:
         """Return the input settings besides these with which a model has trained."""
@@ -170,7 +176,7 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
     for use in uses:
         if use.dataset_id is None:
             continue
-        history = history.with_dataset(data, task, use.dataset_id)
+        history = history.with_dataset(data, task, use.dataset_id, is_simulated=use.is_simulated)
         known = history.known
         # Remember how the model encoded its table, so that rows are still recognised after the columns have changed.
         spec = None if use.spec_key is None else find_record(federation.models, use.spec_key, TaskSpec)
@@ -195,7 +201,9 @@ def _list_new_uses(federation: Federation, task: str, seen: Collection[str]) -> 
         if key.endswith(f"/{keys.MANIFEST_FILE}") and key not in seen:
             version = read_record(federation.models, key, Manifest)
             spec_key = keys.model_file(task, version.version, keys.SPEC_FILE)
-            yield _Use(version.created_at, key, version.lineage.get("dataset_id"), spec_key)
+            yield _Use(
+                version.created_at, key, version.lineage.get("dataset_id"), spec_key, SIMULATION in version.lineage
+            )
     for key in (keys.run_record(row.run_id) for row in federation.state_table.runs() if row.task == task):
         if key not in seen and (run := find_record(federation.runs, key, RunRecord)) is not None:
             spec_key = keys.program_file(task, run.program_id, keys.SPEC_FILE)

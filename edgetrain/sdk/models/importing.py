@@ -185,7 +185,9 @@ def _record_examples(session: Session, task: str, folder: Path, saved: Manifest)
         return {}
     # This comes before the version exists, so that nobody can measure it on what it knows.
     if (current := find_index(data, task)) is not None:
-        marked = store_marked(federation, current, SideHistory().with_dataset(data, task, dataset_id))
+        marked = store_marked(
+            federation, current, SideHistory().with_dataset(data, task, dataset_id, is_simulated=True)
+        )
         if marked != current:
             make_current(data, marked)
             for sentence in describe_trained_tests(marked):

@@ -16,8 +16,9 @@ def check_known_tests(
         InvalidRunInput: too few others remain, they cannot be told, or the run measures on clients' own test sets that
             `base` knows.
     """
-    is_at_owners = wanted.is_evaluation and wanted.devices
-    if base is None or is_at_owners or spec.trainer is not None or not index.test_examples:
+    # A deployment runs no trainer.
+    is_at_owners = (wanted.is_evaluation and wanted.devices) or (spec.trainer is not None and not context.is_simulated)
+    if base is None or is_at_owners or not index.test_examples:
         return 0
     other = context.base_version(wanted.model_copy(update={"base_version": wanted.compared_with}))
     if other is None and wanted.compared_with is not None:

@@ -1,13 +1,15 @@
 """Labels that are pure noise cannot be learned.
 
-Whatever happens to the data, a verdict above chance has to come with a caveat.
+Whatever happens to the data, no verdict may be above chance.
 
 The model remembers every example, and each version trains on from the last.
 So one trained example in a test set is one right answer.
 EDGETRAIN_NOISE_SEEDS sets the number of sequences for each format.
 """
 
+import itertools
 import os
+from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
@@ -15,11 +17,13 @@ import pytest
 from scipy.stats import binom
 
 from edgetrain.common.reporter import Notes
+from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
+from edgetrain.sdk.models.trained_examples import TrainedExamples
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
@@ -47,6 +51,7 @@ class Task:
         self.clients = 3
         self.seed = 0
         self.version = 0
+        self.steps = itertools.count()
         self.stores = folder_stores(folder / "cloud", MemoryStateTable())
         self.session = Session(lambda: None, Notes(lambda _: None))
         self.session.federation = wrap_as_federation(self.stores)
@@ -72,7 +77,7 @@ class Task:
     def import_and_train(self, **options):
         """Return the verdict on the next version."""
         federation = self.session.federation
-        name = f"step-{self.version}"
+        name = f"step-{next(self.steps)}"
         data = write_examples(self.kind, self.folder / name, self.examples, self.clients, **options)
         with task_and_data(gather_arguments(task=self.file, seed=self.seed, **data), self.session.reporter) as (
             task,
@@ -115,7 +120,7 @@ def is_above_chance(verdict):
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", TRAINERS)
-def test_no_verdict_beats_chance_without_a_caveat(tmp_path, kind, seed):
+def test_no_verdict_beats_chance(tmp_path, monkeypatch, kind, seed):
     task = Task(tmp_path, kind, seed)
     changes = [task.add, task.remove, task.reorder_and_rename, task.copy, task.divide_anew, task.change_seed]
     task.rng.shuffle(changes)
@@ -125,10 +130,15 @@ def test_no_verdict_beats_chance_without_a_caveat(tmp_path, kind, seed):
         verdict = task.import_and_train()
         assert not is_above_chance(verdict), f"after {[change.__name__ for change in step]}: {verdict.summary}"
 
-    known = task.evaluate("known", task.examples)
+    fresh = draw_examples(task.rng, 60)
+    mixed = task.evaluate("mixed", task.examples + fresh)
+    assert not is_above_chance(mixed), mixed.summary
+    assert "Only new examples count" in " ".join(mixed.caveats), mixed.summary
+    with monkeypatch.context() as patch:
+        patch.setattr(TrainedExamples, "read", lambda *_: TrainedExamples())
+        known = task.evaluate("known", task.examples)
     assert is_above_chance(known), "the model remembers nothing, so this test could not fail"
-    assert "trained on" in " ".join(known.caveats), known.summary
-    new = task.evaluate("new", draw_examples(task.rng, 60))
+    new = task.evaluate("new", fresh)
     assert not is_above_chance(new)
     assert "trained on" not in " ".join(new.caveats)
 
@@ -137,5 +147,7 @@ def test_no_verdict_beats_chance_without_a_caveat(tmp_path, kind, seed):
     other_tests += [{"test_last": True}] * (TRAINERS[kind] is OF_NUMBERS)
     task.rng.shuffle(other_tests)
     for options in other_tests if kind not in ("arrays", "frames") else ():
-        verdict = task.import_and_train(**options)
-        assert "trained on" in " ".join(verdict.caveats) or not is_above_chance(verdict), (options, verdict.summary)
+        with suppress(InvalidRunInput):  # too few test examples are new to the last version
+            verdict = task.import_and_train(**options)
+            # The last rows may be nothing but the copies that were added.
+            assert "have copies of" in verdict.summary or not is_above_chance(verdict), (options, verdict.summary)

@@ -1,9 +1,11 @@
 """Add accepted feedback to a detector's training data."""
 
 import hashlib
+import io
 import json
 
 import pytest
+from PIL import Image
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, DatasetPointer, Feedback
@@ -125,10 +127,18 @@ def test_of_two_decisions_the_later_one_counts_and_nothing_is_nothing(detection)
     assert not [annotation for annotation in document["annotations"] if annotation["image_id"] == image["id"]]
 
 
-def test_feedback_on_a_test_image_is_not_trained_on(detection):
+def resave(body, side, quality):
+    file = io.BytesIO()
+    Image.open(io.BytesIO(body)).resize((side, side)).save(file, "JPEG", quality=quality)
+    return file.getvalue()
+
+
+@pytest.mark.parametrize("encoding", [None, (192, 92), (144, 70), (400, 80)], ids=str)
+def test_feedback_on_a_test_image_is_not_trained_on(detection, encoding):
     data = detection.stores.data
     name = json.loads(data.get(current(detection).pictures.test.key))["images"][0]["file_name"]
-    accept(detection, 0, body=data.get(keys.images_prefix("detection") + name))
+    body = data.get(keys.images_prefix("detection") + name)
+    accept(detection, 0, body=body if encoding is None else resave(body, *encoding))
     accept(detection, 1)
     detection.start(task="detection", min_feedback=1)
     assert [image["feedback"] for image in trained_on(detection)["images"] if "feedback" in image] == ["f1"]
