@@ -232,7 +232,8 @@ def test_a_damaged_earlier_data_set_does_not_stop_an_import(federation):
 
 
 def with_own_test(federation, rows, test):
-    return import_clients(federation, TASK, WithTestSet(TASK, source(rows, rule=ImportHoldOut(0)), (X[test], Y[test])))
+    clients = source(rows, rule=ImportHoldOut(0, sources="none"))
+    return import_clients(federation, TASK, WithTestSet(TASK, clients, (X[test], Y[test])))
 
 
 def test_training_examples_in_an_own_test_set_do_not_count(federation):

@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DatasetPointer, PublishModelRequest, RoundRequest
+from edgetrain.contracts import DatasetPointer, PublishModelRequest, RoundRequest, TrainClientRequest
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.comparison import compare_versions
 from edgetrain.server.history.reading import read_facts
@@ -25,8 +25,10 @@ def train(federation, name, **given):
     run = {"task": "toy", "rounds": 1, "clients_per_round": 3, **given}
     stores, sessions = federation.stores, federation.sessions
 
-    def train_batches(requests):
-        return [train_client(sessions, federation.programs, request) for request in requests]
+    def train_batches(cohort, batches):
+        for batch in batches:
+            request = TrainClientRequest(run_id=name, round=1, batch=batch, deadline=cohort.deadline)
+            train_client(sessions, federation.programs, request)
 
     execute_run(stores, sessions, federation.programs, name, run, train_batches, lambda _: None)
     return read_facts(stores, name)
@@ -62,7 +64,7 @@ def test_a_version_and_those_that_continue_it_are_measured_on_the_new_examples(f
         assert min(example.row for example in facts.verdict.assessment.worst) >= 15
     assert alone.evaluation.metrics == continued.last.metrics
     assert not compare_versions(*(read_manifest(federation.stores.models, "toy", one) for one in (2, 3))).is_same_data
-    assert verify_run(federation.stores.runs, federation.stores.models, "continued").ok
+    assert verify_run(federation.stores.runs, federation.stores.models, "continued").findings == ()
     with pytest.raises(InvalidRunInput, match="clients' own test sets"):
         federation.start("of-clients", base_version=1, evaluation_clients=1)
     with pytest.raises(InvalidRunInput, match="compared_with is 9"):
