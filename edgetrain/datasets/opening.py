@@ -297,7 +297,13 @@ class Folder:
         files = self.frames or self.find_client_files(ENDINGS)
         return Tables(
             files,
-            replace(options.tables, clients=options.clients, owner=options.owner, sources=options.hold_out.sources),
+            replace(
+                options.tables,
+                clients=options.clients,
+                owner=options.owner,
+                sources=options.hold_out.sources,
+                trains=options.trains,
+            ),
         )
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":

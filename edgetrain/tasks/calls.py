@@ -155,7 +155,10 @@ def load_examples(task: Task) -> Examples:
     sample_weight = None
     if loaded.sample_weight is not None:
         sample_weight = checked_weights(task, f"task {task.name}", loaded.sample_weight, len(y))
-    return Examples(*training_set, *test_set, sample_weight, loaded.is_drawn)
+    test_weight = None
+    if loaded.test_sample_weight is not None:
+        test_weight = checked_weights(task, f"task {task.name}, test set", loaded.test_sample_weight, len(test_y))
+    return Examples(*training_set, *test_set, sample_weight, loaded.is_drawn, test_weight)
 
 
 def reason_of(error: BaseException) -> str:

@@ -26,7 +26,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_copies
 from edgetrain.datasets.arrays.id_arrays import choose_id_array, read_id_array
-from edgetrain.datasets.client_parts import join_parts, repeat_files
+from edgetrain.datasets.client_parts import Examples, join_parts, repeat_files
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources, join_rows
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut as HoldOut
@@ -48,7 +48,8 @@ LIKE_A_TEST_SET: Final = (
 FOLDERS: Final = "Folders that are clients, with all files below them"
 SKIPPED_ARRAY: Final = "Skipped the array"
 NPZ: Final = ".npz"
-ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT)
+TEST_WEIGHT: Final = f"test_{SAMPLE_WEIGHT}"
+ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT, TEST_WEIGHT)
 
 #: Files by their names, and remarks about the other files of their folder.
 Listing = tuple[Mapping[str, Path], Remarks]
@@ -190,8 +191,9 @@ class ArrayFiles:
 class NpzSource(ClientSource):
     """Clients' examples in `.npz` files.
 
-    A file has `x` [n, ...], `y` [n], and perhaps `sample_weight` [n]. If it also has `test_x` and `test_y`, these are
-    the client's test part, and nothing else of that client is held out. A further array may have ids.
+    A file has `x` [n, ...], `y` [n], and perhaps `sample_weight` [n]. If it also has `test_x` and `test_y`, and perhaps
+    `test_sample_weight`, these are the client's test part, and nothing else of that client is held out. A further array
+    may have ids.
     """
 
     kind: ClassVar[str] = "npz"
@@ -208,6 +210,7 @@ class NpzSource(ClientSource):
         self._names = self._files.names
         self._hold_out = replace(hold_out, clients=len({*self._folder.clients.values()}))
         self.weighted = any(name.lower() == SAMPLE_WEIGHT for names in self._names.values() for name in names)
+        self._has_test_weights = any(TEST_WEIGHT in map(str.lower, names) for names in self._names.values())
         self._id_array = choose_id_array(self._names, hold_out)
 
     def description(self) -> Mapping[str, Any]:
@@ -260,15 +263,15 @@ class NpzSource(ClientSource):
                 if (content := self._read(path, remarks, beginnings, counts)) is not None
             }
             if own := {path: test for path, (_, test) in contents.items() if test is not None}:
-                x, y, _ = join_parts([(*test, None) for test in own.values()])
+                x, y, weights = join_parts([*own.values()])
                 files = repeat_files([(path, len(test[1])) for path, test in own.items()])
-                tests[client] = ClientPart(client, True, x, y, files=files)
+                tests[client] = ClientPart(client, True, x, y, sample_weight=weights, files=files)
             if contents:
                 yield join_rows([rows for rows, _ in contents.values()], client, str(paths[0]))
 
     def _read(
         self, path: Path, remarks: Remarks, beginnings: Beginnings, counts: SourceCounts
-    ) -> tuple[ClientRows, tuple[Array, Array] | None] | None:
+    ) -> tuple[ClientRows, Examples | None] | None:
         """Return a file's examples, and its test set if it has one; None if it is empty."""
         arrays = self._files.read(path)
         task = self._task
@@ -295,11 +298,22 @@ class NpzSource(ClientSource):
         counts.add(len(y), {})
         rows = ClientRows("", "", (x, y, weights), files=repeat_files([(path, len(y))]), sources=arrays.get(SOURCES))
         if "test_x" not in arrays:
+            if TEST_WEIGHT in arrays or (self._has_test_weights and not self.weighted):
+                raise DataFileInvalid(f"{path} has no test_x: expected a test set in each file, for {TEST_WEIGHT}")
             return rows, None
         test = checked_examples(task, f"{path}, test set", arrays["test_x"], arrays["test_y"])
         self.origins["test"].append((self._folder.origins[path], len(test[1])))
         counts.add(len(test[1]), {}, is_test=True)
-        return rows, test
+        return rows, (*test, self._read_test_weights(path, arrays, len(test[1])))
+
+    def _read_test_weights(self, path: Path, arrays: Mapping[str, Array], examples: int) -> Array | None:
+        """Return the weights of a file's test set. If only training examples have any, its examples count alike."""
+        if not self._has_test_weights:
+            # Other files may hold weighted examples out, and all parts of a test set need the same tensors.
+            return checked_weights(self._task, str(path), np.ones(examples), examples) if self.weighted else None
+        if TEST_WEIGHT not in arrays:
+            raise DataFileInvalid(f"{path} has no {TEST_WEIGHT}: expected it in all files, or in none")
+        return checked_weights(self._task, f"{path}, test set", arrays[TEST_WEIGHT], examples)
 
 
 def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: SourceCounts) -> dict[str, Array]:
@@ -308,7 +322,7 @@ def _skip_new_classes(arrays: dict[str, Array], labels: Sequence[str], counts: S
     Invalid arrays stay as they are.
     """
     # `y` is the name of an array of labels, and `others` are the names of the arrays with the same rows.
-    for y, *others in (("y", "x", SAMPLE_WEIGHT, SOURCES), ("test_y", "test_x")):
+    for y, *others in (("y", "x", SAMPLE_WEIGHT, SOURCES), ("test_y", "test_x", TEST_WEIGHT)):
         names = name_labels(arrays.get(y, np.empty(0)), labels)
         is_new = np.isin(names, Classes(labels).find_new(np.unique(names).tolist()))
         others = [name for name in others if name in arrays]

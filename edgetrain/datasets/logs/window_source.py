@@ -174,13 +174,14 @@ class LogSource(RecordingSource):
 
     def description(self) -> Mapping[str, Any]:
         """Return the logs by hash, and all that decides their windows."""
-        # The reading options are listed flat. The two entries that are set to None are dropped below, like all that are
+        # The reading options are listed flat. The entries that are set to None are dropped below, like all that are
         # empty.
         options = {
             **asdict(self._tables.options.reading),
             **asdict(self._tables.options),
             "reading": None,
             "is_log": None,
+            "trains": None,
         }
         options |= {"label_column": [*self._form.learned], "rate": self._rate, "time_column": self._time_column}
         return {

@@ -134,6 +134,7 @@ class TableSource(ClientSource):
         """Return the tables by hash, and the options that were given."""
         options = asdict(self._tables.options)
         options = options.pop("reading") | options
+        del options["trains"]
         declared = self._form.columns.columns if self._form.columns else ()
         dates = [column for column in declared if isinstance(column, Date)]
         del options["sources"]  # the hold-out has it
@@ -169,7 +170,8 @@ class TableSource(ClientSource):
         clocks = RowClocks(columns, self._form.learned)
         are_files = options.client_column is None and options.clients is None
         sources = RowSources(
-            replace(self._hold_out, clients=len(self._tables) if are_files else 1), is_owner=bool(options.owner)
+            replace(self._hold_out, clients=len(self._tables) if are_files else 1),
+            is_owner=bool(options.owner) and options.trains,
         )
         findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), sources, clocks)
         self.origins = {"train": findings.origins}

@@ -217,6 +217,14 @@ def find_rare_class(manifest: Manifest) -> str | None:
     return next(iter(manifest.lineage.get(TASK_THRESHOLDS, {})), None)
 
 
+def is_tested_on_clients(manifest: Manifest) -> bool:
+    """Return whether a version is meant for new clients: its test set had whole clients, or folds of them."""
+    results = read_quality_of(manifest)
+    if isinstance(results, Assessment):
+        return bool(results.clients or results.new_clients)
+    return results is not None and bool(results.test.clients)
+
+
 def is_private(manifest: Manifest) -> bool:
     """Return whether a version was trained with differential privacy, for clients or for examples."""
     # Any of these entries shows it.

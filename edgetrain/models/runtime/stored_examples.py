@@ -18,7 +18,9 @@ from edgetrain.federated.weights import decode_as_views
 from edgetrain.models.runtime.own_data import Inputs, OwnData
 
 Beside = Mapping[str, Array]
-BESIDE: Final = (SAMPLE_WEIGHT, SOURCES)
+#: A number for each example's client, if files were measured whose clients are not known to be sources.
+FILE_CLIENTS: Final = "file_clients"
+BESIDE: Final = (SAMPLE_WEIGHT, SOURCES, FILE_CLIENTS)
 NOTHING_BESIDE: Final[Beside] = MappingProxyType({})
 
 
@@ -35,7 +37,7 @@ def decode_arrays(body: bytes) -> tuple[Array, dict[str, Array]]:
 
 def name_beside(sample_weight: Array | None, sources: Array | None = None) -> dict[str, Array]:
     """Return those of the two arrays that exist, by their names in a dict of labels."""
-    return {name: one for name, one in zip(BESIDE, (sample_weight, sources), strict=True) if one is not None}
+    return {name: one for name, one in ((SAMPLE_WEIGHT, sample_weight), (SOURCES, sources)) if one is not None}
 
 
 def is_weightless(beside: Beside) -> bool:

@@ -3,7 +3,7 @@
 A `ClientSource` yields each client's examples: a `TableSource` from tables, an `ArraySource` from arrays in memory, and
 a `PublicSource` from a public data set. A `Split` says how a task's own data are divided among clients. `Inputs`
 converts data in memory to a task's examples, and remembers the order of their columns. `test` is a DataFrame with the
-labels in it, or a pair `(x, y)`.
+labels in it, or `(x, y)`, or `(x, y, sample_weight)`.
 """
 
 from dataclasses import replace
@@ -11,7 +11,6 @@ from typing import Any
 
 import numpy as np
 
-from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.named_inputs import Inputs, input_names
@@ -53,13 +52,11 @@ def add_test_set(
         # The task reads tables but has no columns, so the DataFrame is a log.
         return WithTestSet(task, data, _read_test_recording(task, given), given.options.sources)
     x, y, *weights = convert_to_pair("test", given.test, given)
-    if weights:
-        raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
     if isinstance(data, TableSource):
         # For trees, `x` may have raw rows. `label` is then a column name for `y`, and the pair is read as one table.
         # Any other pair is converted by `Inputs`, with the columns of the clients' tables.
         if label := name_pair_labels(replace(given, task=task), [(x, y)]):
-            table = data.read_frame("test", join_columns("test", (x, y), label))
+            table = data.read_frame("test", join_columns("test", (x, y, *weights), label))
             return data.add_test_table(table)
         inputs = Inputs(task, columns=data.inputs.columns)
     elif isinstance(data, ArraySource) and data.columns:
@@ -70,7 +67,7 @@ def add_test_set(
             "test is a DataFrame, but the data are files: "
             "expected test=(x, y) with arrays in the order of their columns"
         )
-    return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y), given.options.sources)
+    return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y, *weights), given.options.sources)
 
 
 def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:

@@ -107,7 +107,7 @@ def store_split(
     if left_out.any():
         examples = replace(examples, test_x=examples.test_x[~left_out], test_y=examples.test_y[~left_out])
     bodies = split_bodies(examples, split)
-    test = encode_examples(examples.test_x, examples.test_y)
+    test = encode_examples(examples.test_x, examples.test_y, examples.test_sample_weight)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
     if are_mostly_zero(task, count_zeros(examples.y)):
         source[MOSTLY_ZERO] = True

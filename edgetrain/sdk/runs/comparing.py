@@ -17,6 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.trainers import without_central
 from edgetrain.errors import ModelDiverged, TrainingFailed, UsageError
 from edgetrain.federated import weights
@@ -293,10 +294,11 @@ def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
 
 
 def _examples(bodies: Sequence[bytes], names: Sequence[str]) -> Examples:
-    """Join safetensors files of examples. Each has the inputs as `x`, and the tensors of labels under these `names`."""
+    """Join safetensors files of examples. Each has the inputs as `x`, labels under these `names`, and any weights."""
     parts = [weights.decode(body) for body in bodies]
-    x, *y = (np.concatenate([part[name] for part in parts]) for name in ("x", *names))
-    return Examples(x, dict(zip(names, y, strict=True)))
+    kept = [*names, SAMPLE_WEIGHT] if SAMPLE_WEIGHT in parts[0] else names
+    x, *y = (np.concatenate([part[name] for part in parts]) for name in ("x", *kept))
+    return Examples(x, dict(zip(kept, y, strict=True)))
 
 
 def _point(point: Point, score: str) -> CurvePoint:

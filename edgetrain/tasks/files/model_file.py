@@ -97,7 +97,7 @@ class ShortTask(Task):
         """Return the examples that the file's `load` gives.
 
         That function may return `Examples`, or `(x, y), (test_x, test_y)` as Keras's data sets do, or just `x, y`, of
-        which a part is held out as the test set.
+        which a part is held out as the test set. Each of the two pairs may have sample weights as a third array.
 
         Raises:
             UsageError: the file has no `load`.
@@ -113,7 +113,8 @@ class ShortTask(Task):
         if not isinstance(loaded, tuple) or len(loaded) != 2:
             return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
-            return Examples(*loaded[0], *loaded[1])
+            (x, y, *weights), (test_x, test_y, *test_weights) = loaded
+            return Examples(x, y, test_x, test_y, *weights, test_sample_weight=next(iter(test_weights), None))
         where = f"task {self.name}"
         x = np.asarray(loaded[0])
         x, y = checked_examples(self, where, x, convert_task_labels(self, where, loaded[1], x))

@@ -21,7 +21,9 @@ from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.models import evaluating, predictions
+from edgetrain.sdk.models import predictions
+from edgetrain.sdk.models.labelled_files import read_labelled
+from edgetrain.sdk.models.trained_examples import TrainedExamples
 from edgetrain.tasks.builtin import objects
 from tests.helpers.data_kinds import (
     DETECTOR,
@@ -69,7 +71,8 @@ def by_device(kind, folder, _):
 
 
 def by_evaluate(kind, folder, _):
-    return pairs(evaluating._read_examples(spec_of(kind.task), folder, [])[:2])
+    files = read_labelled(spec_of(kind.task), (), folder, TrainedExamples(), is_for_new_clients=False)
+    return pairs((files.x, files.labels))
 
 
 def by_predict(kind, folder, monkeypatch):

@@ -43,12 +43,13 @@ def list_rows(
     if weights is not None and not weights.all():
         counted = weights > 0
     kept = slice(None) if counted is None else counted
+    examples = repeat_for_answers(np.arange(len(answers)), answers)[kept].ravel()
     return AnswerRows(
         labels[kept],
         answers[kept],
         None if weights is None or not np.ptp(weights[kept]) else weights[kept].ravel(),
-        None if sources is None else repeat_for_answers(sources, answers)[kept].ravel(),
-        repeat_for_answers(np.arange(len(answers)), answers)[kept].ravel(),
+        None if sources is None else sources[examples],
+        examples,
     )
 
 

@@ -35,10 +35,17 @@ from edgetrain.models.runtime.metrics.class_results import assess_classes
 from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.number_results import assess_numbers, make_timeline
-from edgetrain.models.runtime.metrics.source_intervals import add_source_intervals
+from edgetrain.models.runtime.metrics.source_intervals import add_source_intervals, cover_file_clients
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, answers_of
 from edgetrain.models.runtime.metrics.trades import count_trades
-from edgetrain.models.runtime.stored_examples import BESIDE, NOTHING_BESIDE, Beside, is_weightless, weigh_answers
+from edgetrain.models.runtime.stored_examples import (
+    BESIDE,
+    FILE_CLIENTS,
+    NOTHING_BESIDE,
+    Beside,
+    is_weightless,
+    weigh_answers,
+)
 
 WORST_EXAMPLES: Final = 12
 
@@ -188,9 +195,10 @@ def _assess_model(
         )
         found = found.model_copy(update={"by_client": rank_clients(*results)})
     found = add_source_intervals(found, spec, rows)
-    return found.model_copy(
-        update={"clients": found.sources if clients else None, "are_periods": is_forecast(spec) and not clients}
-    )
+    if clients:
+        return found.model_copy(update={"clients": found.sources})
+    found = found.model_copy(update={"are_periods": is_forecast(spec)})
+    return cover_file_clients(found, spec, rows, beside[FILE_CLIENTS]) if FILE_CLIENTS in beside else found
 
 
 def note_unweighted(found: Assessment, spec: TaskSpec, metrics: Mapping[str, float]) -> Assessment:

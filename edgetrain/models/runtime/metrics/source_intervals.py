@@ -50,8 +50,9 @@ def add_source_intervals(found: Assessment, spec: TaskSpec, rows: AnswerRows) ->
         of_sources = of_examples if rows.sources is None else _measure_spread(score, rows.sources, rows.examples, scale)
         if of_sources is None or of_examples is None:
             continue
-        least = found.intervals.get(name) if rows.weights is None else _estimate(of_examples, name, scale)
-        intervals[name] = cover_intervals(*filter(None, (least, _estimate(of_sources, name, scale))))
+        least = found.intervals.get(name) if rows.weights is None else _convert_ends(name, of_examples.estimate(scale))
+        ends = _convert_ends(name, of_sources.estimate(scale))
+        intervals[name] = cover_intervals(ends, least or ends)
         effective = effective or _count_worth(of_sources, of_examples, scale)
     return found.model_copy(
         update={
@@ -61,6 +62,23 @@ def add_source_intervals(found: Assessment, spec: TaskSpec, rows: AnswerRows) ->
             "is_weighted": rows.weights is not None,
         }
     )
+
+
+def cover_file_clients(found: Assessment, spec: TaskSpec, rows: AnswerRows, clients: Array) -> Assessment:
+    """Widen the intervals as far as the results of the examples' `clients` differ.
+
+    Nothing shows that these are sources, so a few that agree leave the intervals as they are.
+    """
+    if found.sources == 1:
+        return found
+    intervals = dict(found.intervals)
+    for name, score in score_rows(spec, rows).items():
+        if (spread := _measure_spread(score, clients[rows.examples], rows.examples, "any")) is not None:
+            low, high = np.clip(spread.estimate("any"), 0, None if spec.kind == "regression" else 1).tolist()
+            ends = _convert_ends(name, (low, high))
+            intervals[name] = cover_intervals(ends, intervals.get(name, ends))
+    count = None if found.sources else count_sources(clients)
+    return found.model_copy(update={"intervals": intervals, "clients": count})
 
 
 def score_rows(spec: TaskSpec, rows: AnswerRows) -> dict[str, RowScore]:
@@ -84,8 +102,9 @@ def _measure_spread(score: RowScore, sources: Array, examples: Array, scale: Sca
     return spread_of_mean(sums, scale, count_effective(np.bincount(examples, score.weights)))
 
 
-def _estimate(spread: Spread, name: str, scale: Scale) -> Interval:
-    low, high = spread.estimate(scale)
+def _convert_ends(name: str, ends: Interval) -> Interval:
+    """Return a score's interval from that of its rows' mean."""
+    low, high = ends
     return (math.sqrt(low), math.sqrt(high)) if name == RMSE else (low, high)
 
 

@@ -5,9 +5,10 @@ Each comparison is a *row* (`Baseline`): `metrics` are those of the baseline's m
 run's. The task's *score* is the metric that decides.
 
 A *tally* has the counts and sums of a model's answers on a group of examples, from which its metrics follow. The margin
-of a difference is half of its 95 % interval, which a jackknife finds by leaving out one group at a time. A baseline is
-`better` or `worse` than the run if its lead exceeds both that margin and the amount that is too small to matter. It is
-`similar` if the lead and the margin together are at most twice that amount, and otherwise `unclear`.
+of a difference is half of its 95 % interval, which a jackknife finds by leaving out one group at a time. A group has
+whole sources. A baseline is `better` or `worse` than the run if its lead exceeds both that margin and the amount that
+is too small to matter. It is `similar` if the lead and the margin together are at most twice that amount, and otherwise
+`unclear`.
 """
 
 import math
@@ -17,10 +18,10 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import estimate_score
+from edgetrain.common.intervals import UNSEEN, estimate_score
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
-from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, metrics_of
+from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, findings_at, metrics_of
 
 #: The tallies of a baseline's model and of the run's, on one group of examples.
 Pair = tuple[Tally, Tally]
@@ -66,6 +67,9 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     if name == "balanced_accuracy":
         # If both models find the same few rare examples, leaving out groups shows no spread for them.
         margin = max(margin, _weigh_rarest_example(spec, tallies[:, 0].sum(0)))
+    if metric.is_share and (effective := _count_effective(spec, tallies[:, 1].sum(0))) is not None:
+        # Models that agree on a few sources may differ on a kind of source that the test lacks.
+        margin = max(margin, UNSEEN / effective)
     if abs(lead) > max(margin, small):
         outcome = "better" if lead > 0 else "worse"
     else:
@@ -110,6 +114,12 @@ def compare_personal(spec: TaskSpec, found: Mapping[str, list[Pair]], switched: 
         outcome = "unclear"
     counts = count_gains(spec, [found[client] for client in switched])
     return row.model_copy(update={"clients": tuple(sorted(found)), "outcome": outcome, **counts})
+
+
+def _count_effective(spec: TaskSpec, tally: Tally) -> float | None:
+    """Return how many independent examples those of a tally are worth, if they have sources or weights."""
+    found = findings_at(spec, tally, 0) if spec.kind == "detection" else assess_tally(spec, tally)
+    return None if found is None else found.effective_examples
 
 
 def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:

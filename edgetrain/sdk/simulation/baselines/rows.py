@@ -15,7 +15,7 @@ quality.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from math import ceil, inf
@@ -24,8 +24,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.source_folds import number_sources
-from edgetrain.contracts import ClientData, metric_of
+from edgetrain.common.source_folds import deal_sources, number_sources
+from edgetrain.contracts import SOURCES, ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline, Outcome, PersonalBaseline
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.class_counts import replace_class_weights
@@ -37,9 +37,11 @@ from edgetrain.federated.sampling import select_uniform_sample
 from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.metrics.answer_rows import find_sources
 from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
 from edgetrain.models.runtime.own_data import after_round
 from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.stored_examples import name_beside
 from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.differences import (
     MIN_EXAMPLES,
@@ -184,11 +186,10 @@ class Rows:
 
     def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
         test = self._test_set
-        # If whole clients are the test set, each row has its client's number, and a client's rows stay in one group.
-        # Otherwise the rows are dealt out in turn.
-        owners = self._side.test_rows.clients
-        groups = np.unique(owners, return_inverse=True)[1] if owners else np.arange(len(test[0]))
-        row = compare_tallies(self._spec, self._tally(program, model, self._weights, test, groups % GROUPS))
+        x, y = test
+        _, clients, owners = self._side.test_rows
+        sourced = x, y | name_beside(None, find_sources(self._spec, len(x), y, clients, owners))
+        row = compare_tallies(self._spec, self._tally(program, model, self._weights, sourced, GROUPS))
         # Tallies only approximate AUC and average precision, and have no room for some metrics.
         exact = {"metrics": metrics_on(program, model, *test), "federated": self._federation_row.metrics}
         return row.model_copy(update={**exact, "reason": None, "examples": self._federation_row.examples})
@@ -288,12 +289,7 @@ class Rows:
             of_run = (
                 self._adapt(of_run, (personal.tested.x, dict(personal.tested.y))) if personal.tested.size else of_run
             )
-            # The tested examples are dealt into groups in turn, as in `_tally_client`, so that both rows have the same
-            # groups.
-            parts = [
-                np.arange(first, personal.tested.size, groups) for first in range(min(groups, personal.tested.size))
-            ]
-            if parts:
+            if parts := _deal_groups(personal.tested.size, personal.tested.sources, groups):
                 self._of_personal[test.client] = [
                     (personal.tally(part), personal.tally(part, instead=of_run)) for part in parts
                 ]
@@ -308,7 +304,7 @@ class Rows:
 
     def compare_personal_with_alone(self) -> Outcome | None:
         """Return how the personal models do against those trained alone, if both rows have the same examples."""
-        if not self._of_personal or self._of_personal.keys() != self._of_alone.keys():
+        if not self._of_personal or _count_groups(self._of_personal) != _count_groups(self._of_alone):
             return None
         pairs = [
             # The first tally of each pair is that of the row's own model.
@@ -469,19 +465,17 @@ class Rows:
 
     def _tally_client(self, model: Tensors, test: ClientData, groups: int) -> list[Pair]:
         """Measure a model, and the one that the client has from the run, on the client's test examples."""
-        examples = self._side.read(test)
+        examples = self._side.read(test, with_sources=True)
         of_run = self._adapt(self._weights, examples)
         of_run = self._own.apply_strategy(test.client, self._spec, of_run) if self.is_personal else of_run
-        return self._tally(self._side.program, model, of_run, examples, np.arange(len(examples[0])) % groups)
+        return self._tally(self._side.program, model, of_run, examples, groups)
 
     def _adapt(self, model: Tensors, examples: Examples) -> Tensors:
         """Give a model the moving means and variances of these examples, if the run's clients keep their own."""
         return adapt_norm_statistics(self._run, self._side.program, dict(model), examples)
 
-    def _tally(
-        self, program: Program, model: Tensors, of_run: Tensors, examples: Examples, groups: Array
-    ) -> list[Pair]:
-        """Measure both models on each group of examples. A trainer's own data stay whole."""
+    def _tally(self, program: Program, model: Tensors, of_run: Tensors, examples: Examples, groups: int) -> list[Pair]:
+        """Measure both models on each of at most so many groups of examples. A trainer's own data stay whole."""
 
         def measure(runner: Program, weights: Tensors, part: Examples) -> Tally:
             # `after_round` only tells a trainer's own data which round's model is measured.
@@ -490,10 +484,22 @@ class Rows:
         parts = (
             [examples]
             if self._spec.reads_own_data
-            else (select_rows(examples, groups == one) for one in np.unique(groups))
+            else (
+                select_rows(examples, rows) for rows in _deal_groups(len(examples[0]), examples[1].get(SOURCES), groups)
+            )
         )
         pairs: list[Pair] = []
         for part in parts:
             of_model = measure(program, model, part)
             pairs.append((of_model, of_model if model is of_run else measure(self._side.program, of_run, part)))
         return pairs
+
+
+def _deal_groups(examples: int, sources: Array | None, groups: int) -> list[Array]:
+    """Return the rows of at most so many groups. The sources are dealt out in turn, or else the examples."""
+    dealt = np.arange(examples) % groups if sources is None or not examples else deal_sources(sources, groups)
+    return [np.flatnonzero(dealt == group) for group in np.unique(dealt)]
+
+
+def _count_groups(pairs_by_client: Mapping[str, list[Pair]]) -> dict[str, int]:
+    return {client: len(pairs) for client, pairs in pairs_by_client.items()}
