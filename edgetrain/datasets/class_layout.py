@@ -165,10 +165,10 @@ def sort_files(
     # `read_as_told` returns None unless the options name another place of the classes than the folders.
     labelling = search.read_as_told() or _choose_labelling(search, clients, owner, classes)
     _note_unused(search, labelling, wanted, remarks)
-    if not labelling.tables and not wanted.are_logs:
-        refuse_source_column(
-            search.options.source_column, f"no table lists the {wanted.noun} in {folder} with their classes"
-        )
+    # A log may have that column itself.
+    if not wanted.are_logs and not any(entry.source for entry in labelling.labels.values()):
+        why = f"no table with the classes of the {wanted.noun} in {folder} has that column"
+        refuse_source_column(search.options.source_column, why)
     owners = sorted({entry.client for entry in labelling.labels.values()} - {""})
     if labelling.labels_from == FOLDERS:
         # This may refuse a folder such as `test`, which could be a split as well as a client.

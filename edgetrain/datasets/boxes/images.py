@@ -56,11 +56,12 @@ from edgetrain.tasks.example_identity import hash_contents
 
 #: The most images that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
-#: Two remarks for the notes at the end of an import. `Remarks` appends a count and the images' names.
+#: Remarks for the notes at the end of an import. `Remarks` appends a count and the images' names.
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
 BELOW_A_PIXEL: Final = (
     "Objects that are smaller than a pixel at the model's {width} x {height}, so cut such images into tiles"
 )
+TRAINED_SOURCE: Final = "Skipped validation images whose clip or photograph trains"
 #: The `kind` of a collection of generated images.
 GENERATED: Final = "generated"
 #: The key in `ImageSource.description` for the name of the model that the user has chosen.
@@ -234,6 +235,8 @@ class ImageSource(ClientSource):
         sides = Sides(self.earlier_sides)
         for client, images, (training, validation, test) in self._by_client(sides):
             has_images = True
+            if left_out := len(images) - len(training) - len(validation) - len(test):
+                remarks.add(TRAINED_SOURCE, client, left_out)
             for image in images:
                 if len(image.boxes) > most:
                     remarks.add(BEYOND.format(most=most), image.name, len(image.boxes) - most)

@@ -39,9 +39,6 @@ _MEMBERS: Final = (
 )
 #: A word for a person or a recording, with a number, and more after it. The group ends with that number.
 MEMBER: Final = re.compile(rf"(.*?(?<![a-z])(?:{_MEMBERS})[ _-]?\d+)(?!\d)[ _.-]*[^\W_].*")
-SOURCE_COLUMN: Final = re.compile(
-    rf"(?:{_MEMBERS}|src|source|fs)[ _-]?(?:id|name|file|no)|patient|subject|speaker|video"
-)
 #: The names in ESC-50, Speech Commands, UrbanSound, LibriSpeech and RAVDESS. The group is the recording or speaker.
 KNOWN_SOUNDS: Final = tuple(
     map(
@@ -80,11 +77,6 @@ class Naming(NamedTuple):
     original: str
     series: str
     is_frame: bool
-
-
-def is_source_column(name: str) -> bool:
-    """Return whether a column in a table of labels is named like a person or a recording, such as `lesion_id`."""
-    return SOURCE_COLUMN.fullmatch(plain(name)) is not None
 
 
 def refuse_source_column(column: str | None, why: str) -> None:

@@ -18,17 +18,17 @@ from edgetrain.datasets.holdout.frame_order import order_frames, pair_consecutiv
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, name_sources, note_sources
 from edgetrain.datasets.holdout.stretches import (
     choose_later,
     find_dominant,
-    find_first_places,
     find_long,
     name_stretches,
     split_rows,
 )
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.inputs.images.similar_images import pair_similar
+from edgetrain.models.runtime.trainers.thread_limits import loaded_libraries_limited_to
 from edgetrain.notes import Note
 from edgetrain.tasks.example_identity import Keys, Mask
 
@@ -94,7 +94,7 @@ class FileSources:
                 hold_out, client, keys, earlier[whole], None if y is None else y[whole]
             )
         else:
-            tested[whole] = hold_out.mark_tests(client, keys, keys)
+            tested[whole] = draw_sources(keys, hold_out.seed) < hold_out.share
         return tested
 
     def lacks_new_sources(self, is_held_out: Mask, trains: Mask) -> bool:
@@ -164,42 +164,43 @@ def _find_together(files: Files, share: float) -> FileSources:
     groups = named
     is_long, is_later = np.zeros((2, len(namings)), np.bool_)
     stretches = np.zeros(len(namings), np.int64)
-    if files.thumbnails is not None:
+    if files.thumbnails is not None and not is_stated.any():
         ranks = rank_names([file.stem for file in files.named])
-        pairs = np.empty((0, 2), np.int64) if is_stated.any() else _pair_views(files, photographs, named, ranks)
+        pairs = _pair_views(files, files.thumbnails, photographs, named, ranks)
         groups = _link(named, pairs)
-        is_long = find_long(groups, files.classes) & ~is_stated
         # A camera that is a client has to train.
-        is_long |= find_dominant(groups, files.clients) & (files.clients != "") & (series == "")
+        is_camera = find_dominant(groups, files.clients) & (files.clients != "")
+        is_long = find_long(groups, files.classes) | (is_camera & ~np.isin(groups, groups[series != ""]))
         for rows in split_rows(groups, is_long):
             order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=is_frame[rows].all())
             if order is None:
                 # These are different photographs of one background.
                 groups[rows], is_long[rows] = named[rows], False
             else:
-                # A frame's altered copies follow it.
-                order = order[find_first_places(photographs[order])]
-                later = choose_later(files.classes[order], share)
-                is_later[order] = later
-                stretches[order] = name_stretches(files.contents[order], files.classes[order], later)
-    firsts = np.empty(len(namings), np.int64)
-    if is_long.any():
-        rows = np.flatnonzero(stretches)
-        firsts[photographs[rows]] = rows
-        leaders = firsts[photographs[is_long]]
-        is_later[is_long], stretches[is_long] = is_later[leaders], stretches[leaders]
+                is_later[order], stretches[order] = _cut_frames(files, order, photographs[order], share)
     keys = _name_groups(groups, files.contents, [*map(Naming, originals, series, is_frame)])
     is_linked = np.isin(groups, groups[groups != copies]) | is_long
     return FileSources(np.where(is_long, stretches, keys), is_linked, is_long, is_later)
 
 
-def _pair_views(files: Files, photographs: Array, named: Array, ranks: Array) -> Array:
+def _cut_frames(files: Files, order: Array, photographs: Array, share: float) -> tuple[Mask, Sources]:
+    """Return which of the frames in this `order` are later ones, and their stretches. Copies follow their frame."""
+    _, firsts, places = np.unique(photographs, return_index=True, return_inverse=True)
+    frames = order[np.sort(firsts)]
+    later = choose_later(files.classes[frames], share)
+    stretches = name_stretches(files.contents[frames], files.classes[frames], later)
+    of_frames = np.argsort(np.argsort(firsts))[places]
+    return later[of_frames], stretches[of_frames]
+
+
+def _pair_views(files: Files, all_thumbnails: Array, photographs: Array, named: Array, ranks: Array) -> Array:
     """Return the pairs of images that show one view, or none if they add too little to the grouping `named`."""
-    assert files.thumbnails is not None  # noqa: S101 (for the type)
     rows = np.unique(photographs)
-    thumbnails = files.thumbnails[rows]
+    thumbnails = all_thumbnails[rows]
     folders = np.array(["/".join(files.named[row][1:4]) for row in rows.tolist()])
-    similar, is_sure = pair_similar(thumbnails, files.classes[rows])
+    # The products are so small that further threads would only wait for each other.
+    with loaded_libraries_limited_to(1):
+        similar, is_sure = pair_similar(thumbnails, files.classes[rows])
     consecutive = [pair_consecutive(thumbnails, some[np.argsort(ranks[rows[some]])]) for some in split_rows(folders)]
     sure = rows[np.concatenate([similar[is_sure], *consecutive])]
     before, after = (len(np.unique(grouping)) for grouping in (named, _link(named, sure)))

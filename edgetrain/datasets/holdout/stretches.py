@@ -80,13 +80,8 @@ def name_starts(keys: Array) -> Sources:
     return name_sources(f"stretch from {key}" for key in keys.tolist())
 
 
-def find_first_places(values: Array) -> Array:
-    """Return the position at which each distinct value first occurs, in rising order."""
-    return np.sort(np.unique(values, return_index=True)[1])
-
-
 def split_rows(values: Array, wanted: Mask | None = None) -> list[Array]:
     """Return the positions of each distinct value, among all or among the `wanted` ones."""
     rows = np.arange(len(values)) if wanted is None else np.flatnonzero(wanted)
     rows = rows[np.argsort(values[rows], kind="stable")]
-    return np.split(rows, find_first_places(values[rows])[1:]) if len(rows) else []
+    return np.split(rows, np.unique(values[rows], return_index=True)[1][1:]) if len(rows) else []

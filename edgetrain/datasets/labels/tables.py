@@ -16,13 +16,14 @@ from typing import Final
 
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
-from edgetrain.datasets.holdout.file_names import is_source_column
+from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.labels.base import FileLabel, Labelling, LabelOptions, UnclearLabels
 from edgetrain.datasets.splits import SPLIT_NAMES, Split, recognise_split
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_number, read_cell_text
 from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.persons import person_id
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
@@ -177,6 +178,7 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, options
     """Return the labels in one column. Several tables may be named after their splits."""
     # Tables without the column are left out. If all lack it, all are kept, so that `Table.place` raises its error.
     tables = [file_table for file_table in tables if file_table.table.find(column) is not None] or tables
+    source_column = _find_source_column(tables, column, options)
     labels: dict[Path, FileLabel] = {}
     # For each table, the cells of its file column for which no file was found.
     absent: dict[Path, list[str]] = {}
@@ -187,7 +189,8 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, options
         if options.client_column is not None:
             place = table.place(options.client_column, f"one for {option('client_column')}")
         clients = [""] * len(table) if place is None else file_table.read_texts(place)
-        sources = _read_sources(file_table, options.source_column, {table.find(column), place})
+        of_sources = None if source_column is None else table.find(source_column)
+        sources = [""] * len(table) if of_sources is None else [*map(person_id, file_table.read_texts(of_sources))]
         # A column of splits decides. Otherwise, among several tables, each one's name gives the split of all its rows.
         splits = file_table.read_splits() or [recognise_split(file_table.path.stem) if len(tables) > 1 else None] * len(
             table
@@ -216,15 +219,17 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, options
     return Labelling(names[0], f"in the column {column} of {where}", f"that have no class in {where}", labels, absent)
 
 
-def _read_sources(file_table: FileTable, column: str | None, taken: Collection[int | None]) -> list[str]:
-    """Return each row's source, or an empty text. Without a `column`, one that is named like a person's id has them."""
-    table = file_table.table
-    places = [
-        at for at, name in enumerate(table.names) if at not in {*taken, file_table.place} and is_source_column(name)
-    ]
-    if column is not None:
-        places = [] if column == NO_SOURCES else [table.place(column, f"one for {option('sources')}")]
-    return file_table.read_texts(places[0]) if places else [""] * len(table)
+def _find_source_column(tables: Sequence[FileTable], label_column: str, options: LabelOptions) -> str | None:
+    """Return the column with the files' sources: the one that the user names, or else one with ids that repeat."""
+    if options.source_column is not None:
+        return None if options.source_column == NO_SOURCES else options.source_column
+    client_column = options.client_column or CLIENT_COLUMN
+    finder = IdFinder()
+    for file_table in tables:
+        finder.add(file_table.table, "", file_table.table.find(client_column))
+    first = tables[0]
+    roles = {first.place, *map(first.table.find, (label_column, client_column))}
+    return finder.find(label_column, [name for at, name in enumerate(first.table.names) if at not in roles])
 
 
 def _list_ends(path: str) -> Iterator[str]:

@@ -31,6 +31,7 @@ class Log:
         origin: the file or folder of its client, also if all logs are read for one owner.
         label: the class of all its rows, unless a column has their labels.
         is_test: whether it is in the data's own test set.
+        source: its source, if a table of the logs names that.
         name: the path of its first file, for notes, where the names of files repeat.
     """
 
@@ -40,13 +41,14 @@ class Log:
     origin: str
     label: str | None = None
     is_test: bool = False
+    source: str = ""
     name: str = ""
 
     def describe(self) -> str:
         """Return the hashes of its files. If the whole log has one class, add that, its client and its split."""
         parts = [*map(hash_file, self.files.values())]
         if self.label is not None:
-            parts += [self.label, self.client, "test" if self.is_test else "train"]
+            parts += [self.label, self.client, "test" if self.is_test else "train", *filter(None, [self.source])]
         return " ".join(parts)
 
 
@@ -95,6 +97,11 @@ class Logs(Tables):
     def last_file(self) -> Path | None:
         """The first file of the log that was read last."""
         return None if self._last_log is None else next(iter(self._last_log.files.values()))
+
+    @property
+    def last_source(self) -> str:
+        """The source that a table of the logs gives the current one, or an empty text."""
+        return "" if self._last_log is None else self._last_log.source
 
     @property
     def is_last_a_test(self) -> bool:

@@ -188,9 +188,14 @@ class _Opener:
         self._folder = folder
         self._top = folder.path.parent if folder.path.is_file() else folder.path
         self._options = replace(
-            tables, reading=replace(tables.reading, is_log=True), clients=given.clients, owner=given.owner
+            tables,
+            reading=replace(tables.reading, is_log=True),
+            clients=given.clients,
+            owner=given.owner,
+            sources=given.hold_out.sources,
         )
-        roles = tables.label_column, tables.client_column, tables.person_column, given.input_options.get("time_column")
+        time_column = given.input_options.get("time_column")
+        roles = tables.label_column, tables.client_column, self._options.source_column, time_column
         #: The columns that the options give a role, and then those of a new task's clock.
         self._taken: tuple[str, ...] = (*filter(None, roles), *tables.ignored)
         self._reading = replace(reading, names=(*reading.names, *self._taken))
@@ -346,7 +351,9 @@ class _Opener:
         for file in layout.files:
             name = file.path.relative_to(self._top).as_posix()
             client = file.client if layout.has_owners else owner or "all"
-            logs.append(Log(name, self._logs[name], client, file.origin, file.label, file.split is Split.TEST))
+            logs.append(
+                Log(name, self._logs[name], client, file.origin, file.label, file.split is Split.TEST, file.source)
+            )
         client_column = self._find_client_column()
         # Without real clients, all logs belong to `all`, and `LogSource` later divides their windows among `clients`.
         if owner is None and client_column is None and not layout.has_owners:
@@ -364,6 +371,8 @@ class _Opener:
         for sentence in layout.remarks.sentences():
             remarks.state(sentence)
         options = replace(self._options, label_column=column, client_column=client_column, clients=clients)
+        if any(log.source for log in logs):
+            options = replace(options, sources=None)
         sensors = replace(self._sensors, shared=(*self._sensors.shared, column))
         return Logs(
             sorted(map(self._name_by_path, logs), key=lambda log: log.client), options, sensors, remarks, layout.reason

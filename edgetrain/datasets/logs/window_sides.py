@@ -11,13 +11,15 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import option
-from edgetrain.datasets.holdout.file_names import is_source_column
+from edgetrain.datasets.holdout.id_names import Naming, judge_name
+from edgetrain.datasets.holdout.ids import choose_by_name
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, note_sources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, note_sources
 from edgetrain.datasets.holdout.stretches import find_long, find_run_starts, name_starts, name_stretches, split_rows
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.logs.labelled import choose_last
+from edgetrain.inputs.logs.series import number_values
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import Note
 from edgetrain.tasks.example_identity import Keys, Mask
@@ -41,15 +43,14 @@ class ClientWindows(NamedTuple):
     earlier: Array
 
 
-def find_id_column(log: Table, given: str | None, taken: Collection[int | None]) -> str | None:
-    """Return the column that names a log's recordings or people, if it has one that is not among the `taken` places.
+def find_id_column(log: Table, taken: Collection[int | None], length: int) -> str | None:
+    """Return a column that is named like an id, is not among the `taken` places, and lasts for `length` rows at least.
 
-    Raises:
-        DataFileInvalid: the log lacks the `given` column.
+    One that changes more often counts rows, and would part neighbouring windows.
     """
-    if given is None:
-        return next((name for at, name in enumerate(log.names) if at not in taken and is_source_column(name)), None)
-    return None if given == NO_SOURCES else log.names[log.place(given, f"one for {option('sources')}")]
+    free = [at for at, name in enumerate(log.names) if at not in taken and judge_name(name) > Naming.UNKNOWN]
+    lasting = [at for at in free if np.count_nonzero(np.diff(number_values(log, at))) * length < len(log)]
+    return choose_by_name([log.names[at] for at in lasting])
 
 
 class WindowSides:
@@ -80,7 +81,7 @@ class WindowSides:
             earlier = windows.earlier[whole]
             tested[whole] = self._sides.choose_sources(hold_out, client, recordings[whole], earlier, classes[whole])
         else:
-            tested[whole] = hold_out.mark_tests(client, recordings[whole], recordings[whole])
+            tested[whole] = draw_sources(recordings[whole], hold_out.seed) < share
         if is_long.any():
             tested[is_long] = _choose_later(ClientWindows(*(values[is_long] for values in windows)), share, end)
         sources = _cut_stretches(windows, is_long, tested)

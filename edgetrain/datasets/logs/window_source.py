@@ -38,6 +38,7 @@ from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, name_sources
+from edgetrain.datasets.holdout.stretches import find_long
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.labels.choosing import advise_label_places
@@ -70,7 +71,7 @@ from edgetrain.inputs.logs.units import parse_length, parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL, label_remedy, skip_new_classes
-from edgetrain.inputs.tables.persons import person_keys
+from edgetrain.inputs.tables.persons import NO_PERSON, person_keys
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import Note, has_code
 from edgetrain.tasks.base import Task, advise_generating
@@ -93,7 +94,7 @@ class WindowBatch(NamedTuple):
         overlaps: For labelled logs: how many of the windows just before each share rows with it.
         sides: For labelled logs: the side that each window's rows had with earlier input settings, or UNKNOWN.
         is_test: Whether the log is in the data's own test set.
-        recordings: For labelled logs: the key of each window's log, or of its value in a column of ids.
+        recordings: For labelled logs: [windows, 2] with the keys of each window's id, and of its log.
         times: For forecasts: the second at which each window ends.
     """
 
@@ -159,6 +160,10 @@ class LogSource(RecordingSource):
         self._kept: tuple[list[WindowBatch], Remarks] | None = None
         if settings.is_forecast:
             _check_forecast(task, settings, label)
+            if options.person_column is None and options.source_column is not None:
+                raise UsageError(
+                    f"{option('sources')} names a column, but a forecast is tested on its latest period: leave it out"
+                )
         # A forecast's label is also its first input, which the check would otherwise refuse.
         check_columns(task, replace(self._form, learned=()) if settings.is_forecast else self._form, options)
         if task.kind == "multilabel":
@@ -329,14 +334,20 @@ class LogSource(RecordingSource):
             raise DataFileInvalid(no_window_message)
 
     def _find_recordings(self, name: str, log: Table, learned: Iterable[int]) -> Array:
-        """Return the key of each row's recording: of its id, or else of the log's `name`."""
+        """Return for each row [rows, 2] the key of its id, and that of its part of the log with this `name`."""
         options = self._tables.options
-        others = (*self._settings.list_columns(), *filter(None, [options.client_column]))
-        column = find_id_column(
-            log, options.person_column or self._hold_out.sources, {*learned, *map(log.find, others)}
-        )
-        self._id_column = column or self._id_column
-        return np.repeat(name_sources([name]), len(log)) if column is None else person_keys(log, column)
+        own = np.repeat(name_sources([name]), len(log))
+        if source := self._tables.last_source:
+            return np.stack([np.repeat(name_sources([source]), len(log)), own], axis=1)
+        column = options.source_column
+        if column is None and self._hold_out.sources is None:
+            others = (*self._settings.list_columns(), *filter(None, [options.client_column]))
+            column = find_id_column(log, {*learned, *map(log.find, others)}, self._settings.length)
+        if column is None:
+            return np.stack([own, own], axis=1)
+        self._id_column = column
+        ids = person_keys(log, column)
+        return np.stack([np.where(ids == NO_PERSON, own, ids), own ^ ids], axis=1)
 
     def _note_unused(self, log: Table, parser: RowParser, learned: Iterable[int]) -> None:
         """Note the columns of a log that have no role. `learned` are the positions of its labels."""
@@ -500,12 +511,15 @@ class LogSource(RecordingSource):
     ) -> tuple[Array, Array, Array | None]:
         """Return which of a client's windows train, which test, and their sources."""
         y = np.concatenate([one.y for one in batches])
+        classes = y if self._has_classes else np.zeros(len(y), np.int64)
+        ids, logs = np.concatenate([one.recordings for one in batches]).T
         keys = hash_rows(x)
         known = self.earlier_sides.find(keys, owner=self._choose_owner(client))["side"]
         windows = ClientWindows(
             keys,
-            np.concatenate([one.recordings for one in batches]),
-            y if self._has_classes else np.zeros(len(y), np.int64),
+            # An id with most of a class, such as the only device's, leaves it to the logs.
+            np.where(find_long(ids, classes), logs, ids),
+            classes,
             np.concatenate([one.overlaps for one in batches]),
             # The windows' rows may have had sides with other settings.
             np.minimum(known, np.concatenate([one.sides for one in batches])),

@@ -16,7 +16,7 @@ from edgetrain.inputs.images.copies import SIDE
 #: Images are compared with all others in blocks of at most this many, so the time is proportional to their number.
 BLOCK: Final = 512
 #: The number of different divisions into blocks. Each may part a pair that another keeps.
-DIVISIONS: Final = 3
+DIVISIONS: Final = 6
 #: The search for neighbours uses this many of the lowest frequencies in each direction.
 COARSE: Final = 6
 #: The ranks of the neighbours that an image is paired with. The later ones reach beyond its nearly equal frames.

@@ -155,18 +155,23 @@ def test_a_sources_key_does_not_depend_on_other_files_or_clients(tmp_path):
 def test_a_table_of_labels_names_the_sources(tmp_path):
     names = [save(scene(at), tmp_path / f"{at}.png").name for at in range(60)]
     numbers = np.arange(60)
-    table = {"file": names, "label": [*CLASSES] * 30, "lesion_id": numbers // 3, "farm": numbers // 6}
+    table = {
+        "file": names,
+        "label": np.take(CLASSES, numbers // 3 % 2),
+        "lesion_id": numbers // 3,
+        "farm": numbers // 6,
+    }
     pd.DataFrame(table).to_csv(tmp_path / "labels.csv", index=False)
     assert_apart(read(tmp_path)[0], lambda file, _: int(file.stem) // 3, 20)
     assert_apart(read(tmp_path, sources="farm")[0], lambda file, _: int(file.stem) // 6, 10)
-    with pytest.raises(DataFileInvalid, match="barn.*--sources"):
+    with pytest.raises(UsageError, match="--sources is barn, but no table"):
         read(tmp_path, sources="barn")
 
 
 def test_a_column_of_sources_is_refused_without_a_table(tmp_path):
     for at in range(6):
         save(scene(at), tmp_path / CLASSES[at % 2] / f"{at}.png")
-    with pytest.raises(UsageError, match="--sources is farm, but no table lists the images"):
+    with pytest.raises(UsageError, match="--sources is farm, but no table with the classes"):
         read(tmp_path, sources="farm")
     with pytest.raises(UsageError, match="--sources is farm, but images with boxes have no columns"):
         open_box_source(get_task("detection"), YoloFolder, ImportHoldOut(sources="farm"), (), has_share=False)
@@ -263,7 +268,7 @@ def test_a_logs_column_of_ids_has_its_sources(tmp_path, column, given):
     parts, (note,) = read(tmp_path, task_of(LOGS), sources=given)
     assert_apart(parts, lambda _, x: int(x.min()) // 2 % 10, 10)
     assert note.startswith(f"Windows with the same {column} stay together: 10 sources")
-    with pytest.raises(DataFileInvalid, match="barn.*--sources"):
+    with pytest.raises(DataFileInvalid, match=r"barn.*--sources"):
         read(tmp_path, task_of(LOGS), sources="barn")
 
 
@@ -275,3 +280,20 @@ def test_a_single_log_is_tested_on_whole_later_runs(tmp_path, owner):
     assert max(trained) < min(tested)
     assert 5 <= count_sources([part for part in parts if part.held_out]) <= len({*tested})
     assert note.startswith("Later windows of each class are tested")
+
+
+@pytest.mark.parametrize("ids", [np.ones, np.arange], ids=["of one device", "of rows"])
+def test_logs_are_the_sources_if_their_ids_tell_nothing(tmp_path, ids):
+    for at in range(20):
+        write_log(path := tmp_path / f"{at}.csv", [0, 1], 2 * at)
+        pd.read_csv(path).assign(device_id=ids(80)).to_csv(path, index=False)
+    assert_apart(read(tmp_path, task_of(LOGS))[0], lambda _, x: int(x.min()) // 2, 20)
+
+
+def test_a_table_of_logs_names_their_sources(tmp_path):
+    for at in range(24):
+        write_log(path := tmp_path / f"{at}.csv", [0], at)
+        pd.read_csv(path).drop(columns="label").to_csv(path, index=False)
+    table = {"file": [f"{at}.csv" for at in range(24)], "label": [*CLASSES] * 12, "cow": np.arange(24) // 3}
+    pd.DataFrame(table).to_csv(tmp_path / "labels.csv", index=False)
+    assert_apart(read(tmp_path, task_of(LOGS), sources="cow")[0], lambda _, x: int(x.min()) // 3, 8)
