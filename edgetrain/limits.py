@@ -415,9 +415,11 @@ MAX_RECOVERY_DAYS: Final = 3650
 TALLY_NUMBERS: Final = 16_384
 #: Whole numbers that follow a tally, and count what its owner has left out (`edgetrain.federated.sums.omissions`).
 OMISSION_NUMBERS: Final = 24
+#: Whole numbers that may follow these, with sums over the examples' sources and weights.
+SUPPLEMENT_NUMBERS: Final = 4096
 #: A message with a tally, whose numbers have 8 bytes each. Base64 takes four characters for each three bytes, rounded
 #: up.
-TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * TALLY_NUMBERS // 3)
+TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * (TALLY_NUMBERS + SUPPLEMENT_NUMBERS) // 3)
 #: The most tallies of devices in one sum. They are all in memory, and 2,047 would be too many for its digits.
 MAX_TALLIES: Final = 1000
 #: The test examples of a round's devices together. Fewer say too little to be worth holding out.

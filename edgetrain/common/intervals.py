@@ -68,6 +68,16 @@ class SourceSums(NamedTuple):
         return self.residuals / self.weight**2 * self.sources / (self.sources - 1)
 
     @property
+    def share_variance(self) -> float:
+        """Return the variance that is assumed if the mean is a share."""
+        if not self.residuals:
+            return self.variance
+        # If only small sources have failed, the variance is small, although a large one could fail as completely.
+        within = max(self.products - self.total_squares, 0)
+        likeness = self.residuals / (self.residuals + within)
+        return max(self.variance, likeness * self.mean * (1 - self.mean) / self.sources)
+
+    @property
     def residuals(self) -> float:
         """Return the sum of (t - w mean)²."""
         return max(self.total_squares - 2 * self.mean * self.products + self.mean**2 * self.weight_squares, 0)
@@ -125,14 +135,9 @@ def estimate_score(score: Score, sources: Array, scale: Scale, weights: Array | 
 
 def spread_of_mean(sums: SourceSums, scale: Scale, examples: float = math.inf) -> Spread | None:
     """Return how a mean varies between sources, or None for a single source."""
-    variance = sums.variance
+    variance = sums.share_variance if scale == "share" else sums.variance
     if variance == math.inf:
         return None
-    if scale == "share" and sums.residuals:
-        # If only small sources have failed, the variance is small, although a large one could fail as completely.
-        within = max(sums.products - sums.total_squares, 0)
-        likeness = sums.residuals / (sums.residuals + within)
-        variance = max(variance, likeness * sums.mean * (1 - sums.mean) / sums.sources)
     return Spread(sums.mean, variance, sums.sources, examples)
 
 

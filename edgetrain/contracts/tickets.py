@@ -207,6 +207,11 @@ class Ticket(RoundTerms):
         exclude_if=lambda wants: not wants,
         description="A tally may have `omissions`. Set only for a client that has named the feature `omissions`.",
     )
+    wants_supplement: bool = Field(
+        default=False,
+        exclude_if=lambda wants: not wants,
+        description="A tally has a `supplement`. Set only for a client that has named the feature `supplement`.",
+    )
     requires: tuple[str, ...] = Field(
         default=(),
         exclude_if=lambda names: not names,

@@ -226,6 +226,8 @@ def _describe_sent(record: "AuditRecord") -> str:
         parts.append("masked tally" if result.tally.seed or result.tally.context else "unmasked tally")
         if result.tally.omissions is not None:
             parts.append("counts of left-out examples")
+        if result.tally.supplement is not None:
+            parts.append("sums over sources and weights")
     # Unlike a tally, which is meant to be added to those of other sites, these are the metrics at this one site.
     if result.own is not None:
         parts.append("own metrics")

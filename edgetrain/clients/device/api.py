@@ -78,6 +78,7 @@ from edgetrain.federated.protocol.features import (
     METRICS,
     OMISSIONS,
     PERSONAL,
+    SUPPLEMENT,
     THRESHOLDS,
 )
 from edgetrain.inputs.registry import KINDS
@@ -271,7 +272,11 @@ class DeviceApi:
         """
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
         # The owner's permissions are sent as features too, next to those that this release supports.
-        features = {*FEATURES, *(CODE + code for code in codes), *([METRICS, OMISSIONS] if shares_metrics else [])}
+        features = {
+            *FEATURES,
+            *(CODE + code for code in codes),
+            *([METRICS, OMISSIONS, SUPPLEMENT] if shares_metrics else []),
+        }
         query = urlencode({"task": task, **values, "features": ",".join(sorted(features))})
         headers = _describe_interval(every)
         if data_changed_at is not None:
@@ -324,7 +329,7 @@ class DeviceApi:
         """
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
         reply = _require_success(
-            self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{THRESHOLDS},{PERSONAL}"})
+            self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{SUPPLEMENT},{THRESHOLDS},{PERSONAL}"})
         )
         if reply.status == 204:
             return None

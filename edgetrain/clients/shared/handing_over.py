@@ -67,6 +67,7 @@ def make_model_order(
         last_update=ticket.last_update,
         # Whether a tally may also count the examples that were left out.
         wants_omissions=ticket.wants_omissions,
+        wants_supplement=ticket.wants_supplement,
     )
 
 

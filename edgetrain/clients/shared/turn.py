@@ -24,6 +24,7 @@ from edgetrain.clients.shared.client_state import StrategyStateFiles
 from edgetrain.clients.shared.drawing import SecretOrder, check_sample, draw_training_sample
 from edgetrain.clients.shared.handing_over import describe_update, parse_spec
 from edgetrain.clients.shared.omissions import count_omissions
+from edgetrain.clients.shared.weighted_tests import drop_weightless_tests, pool_test_weights
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import (
     ModelOrder,
@@ -180,6 +181,7 @@ class Turns:
         # First, measure the model as it has arrived: exactly, or with noise.
         result = SiteResult()
         tested = 0
+        examples = drop_weightless_tests(examples)
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
             # The client's own weights; None unless the run is personalised.
             personal = state_files.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
@@ -317,13 +319,21 @@ def _measure_exactly(
         What the policy lets the client share, and the number of test examples. Both are empty if the test set has fewer
         people than `min_group`.
     """
+    examples = pool_test_weights(examples, allowed.min_group)
     # A round that trains starts from the model of the round before, and that is the one measured. `after_round` only
     # attaches this number to data that a trainer has read itself; arrays stay as they are.
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
     # The measurement is put off until the test set is known to be large enough. A trainer that counts its own data has
     # to measure first, and the cache keeps it from doing so twice.
     measure = cache(
-        lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)
+        lambda: tallies.tally_of(
+            program,
+            drop_auxiliary_tensors(base),
+            x,
+            examples.test_y,
+            constant_box=constant_box,
+            min_group=allowed.min_group,
+        )
     )
     count = len(x)
     people = examples.test_people
@@ -348,7 +358,11 @@ def _measure_exactly(
     omitted = None if omissions is None else encode_omissions(omissions)
     shared_tally = None
     if "metrics" in allowed.shares:
-        shared_tally = encode_tally(tally, order.terms, order.site, order.peers, omitted)
+        counts, supplement = tallies.split_supplement(program.spec, tally, constant_box=constant_box)
+        is_wanted = order.model is not None and order.model.wants_supplement
+        shared_tally = encode_tally(
+            counts, order.terms, order.site, order.peers, omitted, supplement if is_wanted else None
+        )
     result = SiteResult(
         tally=shared_tally,
         own=OwnMetrics.model_validate(own_metrics) if "own_metrics" in allowed.shares else None,

@@ -84,6 +84,12 @@ class Tally(Contract):
         max_length=4 * -(-8 * limits.OMISSION_NUMBERS // 3),
         pattern=r"^[A-Za-z0-9+/]*={0,2}$",
     )
+    supplement: str | None = optional(
+        "If the ticket wants them: further integers, with sums over the examples' sources and weights. "
+        "The mask continues over them, behind the place of the `omissions`.",
+        max_length=4 * -(-8 * limits.SUPPLEMENT_NUMBERS // 3),
+        pattern=r"^[A-Za-z0-9+/]*={0,2}$",
+    )
 
 
 class OwnMetrics(Contract):

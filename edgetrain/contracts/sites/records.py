@@ -56,6 +56,8 @@ class ModelOrder(Contract):
     last_update: CountedUpdate | None = optional()
     # Whether a tally may also count the examples that the client has left out.
     wants_omissions: bool = Field(default=False, exclude_if=lambda wants: not wants)
+    # Whether a tally also has sums over the examples' sources and weights.
+    wants_supplement: bool = Field(default=False, exclude_if=lambda wants: not wants)
 
 
 class SiteOrder(Contract):

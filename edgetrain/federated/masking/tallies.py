@@ -10,6 +10,7 @@ keeper* reveals the sum of all masks, or the masks of sites that are *peers* can
 
 import numpy as np
 
+from edgetrain import limits
 from edgetrain.common.array_types import Int64
 from edgetrain.contracts import Measuring, PeerSeeds, SiteTerms, Tally
 from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
@@ -22,6 +23,7 @@ def encode_tally(
     client: str,
     peers: PeerSeeds | None = None,
     omissions: Int64 | None = None,
+    supplement: Int64 | None = None,
 ) -> Tally:
     """Return a client's tally as it is sent: masked, if the terms ask for masks.
 
@@ -32,14 +34,18 @@ def encode_tally(
         peers: the seeds that a site shares with its peers. The caller must not use them for a second tally, because the
             difference of two tallies with the same mask could be read.
         omissions: the counts of examples that the client has left out. They are masked too, after the `numbers`.
+        supplement: the sums over sources and weights. They have the same place in the mask with or without omissions.
     """
     if terms.masks is None:
-        return pack_tally(numbers, omissions=omissions)
+        return pack_tally(numbers, omissions=omissions, supplement=supplement)
     drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES_PER_NUMBER), peers)
-    masked = (numbers if omissions is None else np.concatenate([numbers, omissions])).astype(np.uint64)
+    further = np.zeros(limits.OMISSION_NUMBERS, np.int64) if omissions is None else omissions
+    masked = np.concatenate([numbers, further, *([] if supplement is None else [supplement])]).astype(np.uint64)
     # This adds the mask in place, from its first number on. The sums wrap modulo 2^64.
     drawn.mask.cover(masked, 0, BYTES_PER_NUMBER)
-    size = len(numbers)
+    counts, omitted, rest = np.split(masked, [len(numbers), len(numbers) + len(further)])
     # Only one of the two is set: the `seed`, encrypted for the keeper, or the `context`, by which the server checks
     # that all peers have masked the same work.
-    return pack_tally(masked[:size], drawn.seed, drawn.context, None if omissions is None else masked[size:])
+    return pack_tally(
+        counts, drawn.seed, drawn.context, None if omissions is None else omitted, None if supplement is None else rest
+    )

@@ -78,10 +78,12 @@ HEADS: Final = "heads"
 METRICS: Final = "metrics"
 #: The client can report, together with a tally, what it has left out of its data. No round requires it.
 OMISSIONS: Final = "omissions"
+#: The client can add to a tally the sums over its examples' sources and weights. No round requires it.
+SUPPLEMENT: Final = "supplement"
 #: The site can make a personal model after a run. No round requires it.
 PERSONAL: Final = "personal"
-#: The header in which a site names `OMISSIONS`, `THRESHOLDS` and `PERSONAL`, which change what it is asked.
-#: Earlier deployments ignore it.
+#: The header in which a site names `OMISSIONS`, `SUPPLEMENT`, `THRESHOLDS` and `PERSONAL`, which change what it is
+#: asked. Earlier deployments ignore it.
 FEATURES_HEADER: Final = "X-Features"
 #: The features of this version's clients in Python. A client adds those that depend on its owner, such as `METRICS`.
 FEATURES: Final = frozenset(

@@ -3,7 +3,8 @@
 A *tally* is a vector of counts or sums from the test set of one site or device, such as its confusion matrix. The sum
 of all tallies gives the metrics of all test sets together. An invalid tally is left out with a reason, so that one
 client cannot prevent the metrics. A tally may be followed by its owner's *omissions* (`omissions.py`):
-how many examples it has left out, and why.
+how many examples it has left out, and why. Last comes a *supplement*, with sums over the examples' sources and weights.
+An owner that sends none has zeros there.
 
 With secure aggregation, each client adds a random *mask* to its numbers. With `Masks`, it also sends the mask's *seed*,
 encrypted for the *mask keeper*, which reveals only the sum of at least `fewest` masks. With `PeerMasks`, sites mask
@@ -14,7 +15,7 @@ against each other. Their masks cancel in the sum over all of them, provided tha
 import base64
 import binascii
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import numpy as np
@@ -38,13 +39,14 @@ def pack_tally(
     seed: str | None = None,
     context: str | None = None,
     omissions: Int64 | Uint64 | None = None,
+    supplement: Int64 | Uint64 | None = None,
 ) -> Tally:
     """Return a tally with `numbers` in base64.
 
     A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks.
     """
-    packed_omissions = None if omissions is None else _pack_numbers(omissions)
-    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=packed_omissions)
+    omitted, further = (None if one is None else _pack_numbers(one) for one in (omissions, supplement))
+    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=omitted, supplement=further)
 
 
 def _pack_numbers(numbers: Int64 | Uint64) -> str:
@@ -55,7 +57,8 @@ def _pack_numbers(numbers: Int64 | Uint64) -> str:
 class TallySum:
     """The `total` of the tallies of `clients`, or `why` there is none.
 
-    `left_out` has the reason for each client whose tally is invalid.
+    `left_out` has the reason for each client whose tally is invalid. The total ends with the sum of the supplements, if
+    there are any, and if it is known.
     """
 
     total: Int64 | None
@@ -65,6 +68,8 @@ class TallySum:
     #: The sum of the clients' omissions, or None if it is unknown. `telling` is the number of clients in it.
     omissions: Int64 | None = None
     telling: int = 0
+    #: Whether masks hide the sum of the supplements, because only some clients have sent one.
+    hides_supplement: bool = False
 
 
 def sum_tallies(
@@ -73,6 +78,7 @@ def sum_tallies(
     terms: SiteTerms | Measuring,
     keeper: MaskKeeper | None,
     contradiction_in: Callable[[Int64], str | None] = lambda _: None,
+    supplement_size: int = 0,
 ) -> TallySum:
     """Add the valid tallies, and remove their masks.
 
@@ -83,18 +89,23 @@ def sum_tallies(
         keeper: the deployment's mask keeper, if it has one.
         contradiction_in: returns why some numbers are impossible, or None.
             It is applied to each unmasked tally, and to the sum.
+        supplement_size: the number of integers in a supplement.
 
     Raises:
         MasksRefused: the keeper has already answered for other clients.
     """
     # The phases: leave out invalid tallies, make sure that the masks can be removed, add the numbers, and check the
-    # sum. `total` has the tally's numbers and then the omissions, and wraps modulo 2^64 as the masks do.
-    decoded = {client: _decode_tally(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
+    # sum. `total` has the tally's numbers, the omissions and the supplement, and wraps modulo 2^64 as the masks do.
+    decoded = {
+        client: _decode_tally(tally, size, supplement_size, terms.masks, contradiction_in)
+        for client, tally in tallies.items()
+    }
     left_out = {client: reason for client, reason in decoded.items() if isinstance(reason, str)}
     numbers = {client: values for client, values in decoded.items() if not isinstance(values, str)}
     if not numbers:
         return TallySum(None, (), left_out, "no tally is valid")
-    total = np.zeros(size + limits.OMISSION_NUMBERS, np.uint64)
+    end = size + limits.OMISSION_NUMBERS
+    total = np.zeros(end + supplement_size, np.uint64)
     if isinstance(terms, SiteTerms) and isinstance(terms.masks, PeerMasks):
         if (why := _explain_uncancelled_masks({site: tallies[site] for site in numbers}, terms)) is not None:
             return TallySum(None, tuple(numbers), left_out, why)
@@ -102,8 +113,10 @@ def sum_tallies(
         if keeper is None:
             return TallySum(None, tuple(numbers), left_out, "the deployment no longer has a mask keeper")
         seeds = {client: tallies[client].seed or "" for client in numbers}
-        # The keeper's sum has to cover the omissions only if some client has sent them.
-        count = len(total) if any(tallies[client].omissions for client in numbers) else size
+        # The keeper's sum has to cover only what some client has sent.
+        count = end if any(tallies[client].omissions for client in numbers) else size
+        if any(tallies[client].supplement for client in numbers):
+            count = len(total)
         try:
             masks = _fetch_mask_sum(keeper, terms, seeds, count)
         # The keeper answers for only one set of clients. A question that it refuses for an unreadable seed does not
@@ -119,18 +132,23 @@ def sum_tallies(
     decoded_omissions = (_decode_omissions(tallies[client], is_masked=terms.masks is not None) for client in numbers)
     known_omissions = [values for values in decoded_omissions if values is not None]
     for values in numbers.values():
-        total[:size] += values
+        total[:size] += values[:size]
+        total[end : end + len(values) - size] += values[size:]
     for values in known_omissions:
-        total[size:] += values
-    summed = total[:size].view(np.int64)
-    omissions = total[size:].view(np.int64)
+        total[size:end] += values
+    summed, omissions, supplement = np.split(total.view(np.int64), [size, end])
+    # Masks cancel only in the sum over all clients.
+    supplements = sum(len(values) > size for values in numbers.values())
+    is_hidden = terms.masks is not None and 0 < supplements < len(numbers)
+    if supplements and not is_hidden:
+        summed = np.concatenate([summed, supplement])
     if (contradiction := contradiction_in(summed)) is not None:
         return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {contradiction}")
-    # Masks cancel only in the sum over all clients.
+    result = TallySum(summed, tuple(numbers), left_out, hides_supplement=is_hidden)
     is_readable = bool(known_omissions) if terms.masks is None else len(known_omissions) == len(numbers)
     if not is_readable or not are_possible_omissions(omissions):
-        return TallySum(summed, tuple(numbers), left_out)
-    return TallySum(summed, tuple(numbers), left_out, omissions=omissions, telling=len(known_omissions))
+        return result
+    return replace(result, omissions=omissions, telling=len(known_omissions))
 
 
 def _decode_omissions(tally: Tally, *, is_masked: bool) -> Uint64 | None:
@@ -179,18 +197,24 @@ def _make_question_fields(terms: SiteTerms | Measuring) -> Mapping[str, Any]:
 
 
 def _decode_tally(
-    tally: Tally, size: int, masks: Masks | PeerMasks | None, contradiction_in: Callable[[Int64], str | None]
+    tally: Tally,
+    size: int,
+    supplement_size: int,
+    masks: Masks | PeerMasks | None,
+    contradiction_in: Callable[[Int64], str | None],
 ) -> Uint64 | str:
-    """Return a tally's numbers, or why it is invalid."""
+    """Return a tally's numbers with any supplement, or why it is invalid."""
     try:
-        body = base64.b64decode(tally.numbers, validate=True)
+        body, supplement = (base64.b64decode(one, validate=True) for one in (tally.numbers, tally.supplement or ""))
     except binascii.Error:
         return "its tally is not base64"
     if len(body) != BYTES_PER_NUMBER * size:
         return f"its tally has {len(body)} bytes: expected {BYTES_PER_NUMBER * size}"
+    if supplement and len(supplement) != BYTES_PER_NUMBER * supplement_size:
+        return f"its tally's supplement has {len(supplement)} bytes: expected {BYTES_PER_NUMBER * supplement_size}"
     # A tally must have a seed exactly if its mask is for the keeper, and a context exactly if it is against peers.
     if (tally.seed is not None, tally.context is not None) != (isinstance(masks, Masks), isinstance(masks, PeerMasks)):
         return "its tally has a mask: expected none" if masks is None else "its tally has no mask: expected one"
-    numbers = np.frombuffer(body, "<u8")
+    numbers = np.frombuffer(body + supplement, "<u8")
     wrong = contradiction_in(numbers.view(np.int64)) if masks is None else None
     return numbers if wrong is None else f"its tally is impossible: {wrong}"

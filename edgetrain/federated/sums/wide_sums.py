@@ -16,6 +16,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
+from edgetrain.common.array_types import Float64
 
 #: A number is WIDTH digits of BITS bits, the lowest first, in units of 2^-FRACTION. The last digit has the sign.
 #: A digit leaves 11 bits of an int64 free, so the digits of 2,047 clients can be added without overflow.
@@ -53,22 +54,27 @@ def decode_digits(digits: npt.NDArray[np.int64]) -> list[Fraction]:
     ]
 
 
-def compute_sum(values: npt.NDArray[np.float64]) -> Fraction:
+def compute_sum(values: Float64, weights: Float64 | None = None) -> Fraction:
     """Return the sum of at least one finite number, from the same mean that `compute_sum_of_products` uses."""
-    return len(values) * _compute_mean(values)
+    return _count(values, weights) * _compute_mean(values, weights)
 
 
-def compute_sum_of_products(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
-    """Return the dot product of two arrays of finite numbers.
+def compute_sum_of_products(one: Float64, other: Float64, weights: Float64 | None = None) -> Fraction:
+    """Return the dot product of two arrays of finite numbers, with a weight for each product if there are `weights`.
 
     The means are taken out first and multiplied as fractions, so that a small variance around a large mean can still be
     derived from the result.
     """
     # sum(a b) = n mean(a) mean(b) + sum((a - mean(a)) (b - mean(b)))
-    means = _compute_mean(one), _compute_mean(other)
-    return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))
+    means = _compute_mean(one, weights), _compute_mean(other, weights)
+    centred = (one - float(means[0])) * (1 if weights is None else weights)
+    return _count(one, weights) * means[0] * means[1] + Fraction(float(centred @ (other - float(means[1]))))
 
 
-def _compute_mean(values: npt.NDArray[np.float64]) -> Fraction:
+def _count(values: Float64, weights: Float64 | None) -> Fraction:
+    return Fraction(len(values) if weights is None else float(weights.sum()))
+
+
+def _compute_mean(values: Float64, weights: Float64 | None) -> Fraction:
     """Return the mean, which is exact if all values are equal."""
-    return Fraction(float(values[0] + (values - values[0]).mean()))
+    return Fraction(float(values[0] + np.average(values - values[0], weights=weights)))

@@ -37,7 +37,8 @@ from edgetrain.errors import DataInvalid, PermanentError
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.runtime.metrics.evaluation import Tested, detections_in, evaluated, infer_answers, predicted
-from edgetrain.models.runtime.metrics.tallies import ROWS, assess_tally, metrics_of, tally_answers
+from edgetrain.models.runtime.metrics.tallies import assess_tally, metrics_of, tally_answers
+from edgetrain.models.runtime.metrics.tally_layout import ROWS
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.trainers.answers import pieces_of
 from edgetrain.models.runtime.trainers.calls import Misused

@@ -15,9 +15,11 @@ a published version.
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
+from typing import Final
 
 from edgetrain import keys, limits
 from edgetrain.contracts import ClientEvaluation, ClosedRound, ReportedRound, RoundRequest, RunRecord, TaskSpec
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.omissions import Omissions, OmissionUnit
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import MasksRefused
@@ -40,6 +42,7 @@ from edgetrain.models.runtime.metrics.tallies import (
     examples_of,
     findings_at,
     metrics_of,
+    supplement_size,
     tally_size,
     thresholds_in,
 )
@@ -49,6 +52,11 @@ from edgetrain.server.rounds.participants.measuring import wants_metrics
 from edgetrain.server.rounds.run_thresholds import read_version_threshold, resolve_threshold
 from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.storage.base import find_record, write_record
+
+NO_SUPPLEMENT: Final = (
+    "Only some {owners} report their examples' sources and weights, and a masked sum needs all. "
+    "So each example counts once, and there is no confidence interval: upgrade Edgetrain at the others."
+)
 
 
 def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundRequest) -> None:
@@ -137,6 +145,8 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     if assessment is not None:
         tested_by = "devices" if from_devices else "sites"
         assessment = assessment.model_copy(update={"tested_by": tested_by, "omissions": omissions})
+        if summed.hides_supplement:
+            assessment = _drop_intervals(assessment)
     return make_record(
         metrics=metrics,
         deviation=deviation,
@@ -147,6 +157,13 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         findings=findings,
         assessment=assessment,
     )
+
+
+def _drop_intervals(found: Assessment) -> Assessment:
+    """Return an assessment without intervals, because it is unknown whether its examples are independent."""
+    heads = {name: head.model_copy(update={"intervals": {}}) for name, head in found.heads.items()}
+    caveats = (*found.caveats, NO_SUPPLEMENT.format(owners=found.tested_by))
+    return found.model_copy(update={"intervals": {}, "heads": heads, "miscalibration": None, "caveats": caveats})
 
 
 def _read_omissions(
@@ -191,6 +208,7 @@ def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricRepor
     If there is no usable sum, `total` is None and `why` has the reason.
     """
     size = tally_size(spec, constant_box=from_devices)
+    further = supplement_size(spec, constant_box=from_devices)
 
     def find_tally_problem(tally: Tally) -> str | None:
         if not from_devices and has_noise(spec, tally):
@@ -198,7 +216,7 @@ def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricRepor
         return contradiction_in(spec, tally, constant_box=from_devices)
 
     try:
-        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem)
+        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem, further)
     except MasksRefused as error:
         summed = TallySum(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
     if summed.total is not None and examples_of(summed.total) < 1:

@@ -11,7 +11,7 @@ and the scores of a constant answer (`baseline`).
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.common.intervals import compute_wilson_interval
+from edgetrain.common.intervals import compute_wilson_interval, estimate_share
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES
@@ -71,6 +71,8 @@ def correct_assessment(
         # Wilson's interval is for a share of examples, which the balanced accuracy is not. Its interval is scaled.
         if name == BALANCED:
             intervals[name] = intervals[name][0] * factors[name], intervals[name][1] * factors[name]
+        elif known.effective_examples is not None:
+            intervals[name] = estimate_share(values[name], known.effective_examples)
         else:
             intervals[name] = compute_wilson_interval(values[name], examples)
     baseline = correct_metrics(known.baseline, factors)

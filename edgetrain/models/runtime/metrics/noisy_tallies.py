@@ -26,7 +26,8 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
-from edgetrain.models.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
+from edgetrain.models.runtime.metrics.tallies import MAX_EXAMPLES, Tally, mean_in, tally_size, with_sum
+from edgetrain.models.runtime.metrics.tally_layout import EXAMPLES, ROWS
 from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
 

@@ -5,7 +5,8 @@ examples. So each client counts what the metrics need, the counts are added exac
 the sum.
 
 A tally begins with the number of examples and of rows. The *parts* that the task's metrics need follow
-(`tally_parts.py`). Every client derives the same layout from the task's spec, and these options add to it:
+(`tally_parts.py`). Every client derives the same layout from the task's spec (`tally_layout.py`), and these
+options add to it:
 
 - `constant_box`: a detector's tally also has the counts for its baseline. Devices send these; sites keep the layout of
   earlier releases.
@@ -14,6 +15,10 @@ A tally begins with the number of examples and of rows. The *parts* that the tas
 
 A forecast's tally always has the sums for its constant and its naive answers. That of a model with several heads has
 those for the constant answer of each.
+
+If the examples have sources or sample weights, a *supplement* follows the tally: the sums over the sources
+(`source_tallies.py`), and for weights the weighted parts (`weighted_tallies.py`). A supplement of zeros changes
+nothing. All functions here take a tally with or without one.
 
 Sites and devices call `tally_of`. The server checks their tallies with `contradiction_in`, and reads their sum with
 `metrics_of` and `assess_tally` (`server/rounds/reported_metrics.py`). `metrics_on`, `counted_metrics` and `assess_on`
@@ -33,9 +38,9 @@ measure examples that are at hand, and use a tally only if the task needs one. F
 """
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from fractions import Fraction
 from typing import Final
 
 import numpy as np
@@ -44,7 +49,8 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import rank_evaluations
-from edgetrain.contracts import ClientEvaluation, TaskSpec, trainers
+from edgetrain.common.intervals import estimate_share
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientEvaluation, TaskSpec, trainers
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
 from edgetrain.contracts.quality import Findings
@@ -57,76 +63,50 @@ from edgetrain.models.runtime.metrics.assessing import (
     note_unweighted,
     with_head_results,
 )
-from edgetrain.models.runtime.metrics.calibration import find_shifted_class
-from edgetrain.models.runtime.metrics.class_results import assess_counts
+from edgetrain.models.runtime.metrics.assessing_sums import Totals, assess_totals
 from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
-from edgetrain.models.runtime.metrics.head_tallies import find_head_recipe, list_verdict_parts, select_head_sums
 from edgetrain.models.runtime.metrics.heads import describe_as_task
-from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
-from edgetrain.models.runtime.metrics.number_results import assess_errors
+from edgetrain.models.runtime.metrics.source_tallies import (
+    SOURCE_NUMBERS,
+    Worth,
+    count_sources,
+    explain_impossible_sources,
+    find_worth,
+)
+from edgetrain.models.runtime.metrics.tally_layout import EXAMPLES, ROWS, Layout, lay_out
 from edgetrain.models.runtime.metrics.tally_parts import (
-    Formula,
-    Part,
     Sample,
     class_counts_of,
-    constant_recipe,
     counted_mean,
-    errors_in,
-    list_rank_logits,
-    make_naive_part,
-    read_naive_errors,
     recipe_of,
     score_counts_of,
 )
-from edgetrain.models.runtime.metrics.trades import estimate_trades
+from edgetrain.models.runtime.metrics.weighted_tallies import WeightedLayout, lay_out_weighted
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
 Tally = npt.NDArray[np.int64]
-#: The positions in a tally of the number of examples, of the number of rows, and of the first part. `HEAD` is thus the
-#: length of its header, and has nothing to do with the heads of a model.
-EXAMPLES, ROWS, HEAD = range(3)
-#: Bins of a histogram of scores. A metric whose histograms would get fewer than MIN_BINS is left out.
-MAX_BINS: Final = 1024
-MIN_BINS: Final = 64
 #: A tally or a sum of tallies that counts more examples than this is taken to be false.
 MAX_EXAMPLES: Final = 2**31
 #: A metric from 0 to 1 that was computed in float32 may be outside that range by this much.
 ROUNDING: Final = 1e-4
-#: The most numbers of a tally that the counts for a detector's baseline take. That baseline answers the same box for
-#: every image.
-CONSTANT_NUMBERS: Final = limits.TALLY_NUMBERS // 4
-
-
-@dataclass(frozen=True)
-class _Layout:
-    """The layout of a task's tallies.
-
-    `parts` has the parts by name, in their order in a tally. `metrics` has each metric's part and formula; several
-    metrics may share a part. `bins` is the number of bins of every histogram.
-    """
-
-    parts: Mapping[str, Part]
-    metrics: Mapping[str, tuple[Part, Formula]]
-    bins: int
-
-    @property
-    def size(self) -> int:
-        """Return the length of a tally."""
-        return _size(self.parts.values(), self.bins)
-
-    def places(self) -> Iterator[tuple[Part, slice]]:
-        """Yield each part with its place in a tally."""
-        begin = HEAD
-        for part in self.parts.values():
-            end = begin + part.size(self.bins)
-            yield part, slice(begin, end)
-            begin = end
 
 
 def tally_size(spec: TaskSpec, *, constant_box: bool = False) -> int:
     """Return the length of a task's tallies, at most `limits.TALLY_NUMBERS`."""
-    return _layout_of(spec, constant_box).size
+    return lay_out(spec, constant_box).size
+
+
+def supplement_size(spec: TaskSpec, *, constant_box: bool = False) -> int:
+    """Return the length of the supplement that owners send, at most `limits.SUPPLEMENT_NUMBERS`."""
+    has_weights = spec.weighted and spec.kind != "detection"
+    return SOURCE_NUMBERS + (_weigh(lay_out(spec, constant_box)).size if has_weights else 0)
+
+
+def split_supplement(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> tuple[Tally, Tally]:
+    """Return a tally without its supplement, and that supplement, filled up with zeros to its `supplement_size`."""
+    counts, supplement = np.split(tally, [tally_size(spec, constant_box=constant_box)])
+    return counts, np.pad(supplement, (0, supplement_size(spec, constant_box=constant_box) - len(supplement)))
 
 
 def tally_of(
@@ -137,6 +117,7 @@ def tally_of(
     *,
     constant_box: bool = False,
     detailed: bool = False,
+    min_group: int = 1,
 ) -> Tally:
     """Return a model's tally on test examples; zeros if there are none, or only padding.
 
@@ -146,15 +127,49 @@ def tally_of(
         program: the task's program.
         weights: the model's weights.
         x: the test examples.
-        y: their labels, by name.
+        y: their labels by name, with any weights and sources. Examples with the weight 0 do not count.
         constant_box: whether a detector's tally has the counts for its baseline.
         detailed: whether it has the counts of each class, or the sums of each number.
+        min_group: the fewest sources whose results the supplement sums up.
 
     Raises:
         DataInvalid: examples or weights do not match `program.spec`.
         ModelDiverged: the loss or an answer is not finite, or is too large for a tally.
     """
-    layout = _layout_of(program.spec, constant_box, detailed)
+    layout = lay_out(program.spec, constant_box, detailed)
+    has_weights = SAMPLE_WEIGHT in y and program.spec.kind != "detection"
+    if not has_weights and SOURCES not in y:
+        return _count_examples(program, weights, x, y, layout)
+    if has_weights:
+        is_counted = y[SAMPLE_WEIGHT].any(axis=tuple(range(1, y[SAMPLE_WEIGHT].ndim)))
+        x = as_array(x)[is_counted]
+        y = {name: values[is_counted] for name, values in y.items()}
+    pieces = list[Tested]()
+    tally = _count_examples(program, weights, x, y, layout, pieces.append)
+    weighted = _weigh(layout) if has_weights else None
+    if not examples_of(tally):
+        return np.pad(tally, (0, SOURCE_NUMBERS + (weighted.size if weighted else 0)))
+    results = pieces[0] if len(pieces) == 1 else join_pieces(pieces)
+    measure = None if isinstance(program, SelfTrainingProgram) else program.measure
+    sample = None if results is None else Sample(program.spec, results, measure, as_array(x), is_weighted=True)
+    with _refusing_overflow(program.spec):
+        numbers = [tally, count_sources(program.spec, sample, y, len(x), min_group)]
+        if weighted is not None and sample is not None:
+            numbers.append(weighted.count(sample, _sums(program.spec, layout, tally), int(tally[ROWS])))
+        elif weighted is not None:  # a trainer without `predict` has only its own means
+            numbers.append(np.zeros(weighted.size, np.int64))
+    return np.concatenate(numbers)
+
+
+def _count_examples(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    layout: Layout,
+    keep: Callable[[Tested], None] = lambda _: None,
+) -> Tally:
+    """Return a tally without a supplement. `keep` gets the model's answers, piece by piece."""
     tally = np.zeros(layout.size, np.int64)
     examples = len(x)
     if not examples:
@@ -169,6 +184,7 @@ def tally_of(
                 begin = int(tally[ROWS])
                 inputs = x[begin : begin + len(piece.labels)] if isinstance(x, np.ndarray) else None
                 _count(tally, layout, Sample(program.spec, piece, x=inputs), reported)
+                keep(piece)
         # Without predictions, no rows were counted, and each example is one row. A mean that the trainer has reported
         # is stored as its sum over the rows, so that clients are weighted by their rows.
         rows = int(tally[ROWS]) if program.spec.predicts else examples
@@ -178,6 +194,7 @@ def tally_of(
                 tally[place] = counted_mean(reported[part.name], rows)
     elif (results := tested(program, weights, x, y)) is not None:
         _count(tally, layout, Sample(program.spec, results, program.measure, as_array(x)))
+        keep(results)
     tally[EXAMPLES] = examples if tally[ROWS] else 0
     return tally
 
@@ -187,7 +204,7 @@ def tally_answers(spec: TaskSpec, pieces: Iterable[Tested], examples: int) -> Ta
 
     Raises as `tally_of` does.
     """
-    layout = _layout_of(spec, constant_box=False, detailed=True)
+    layout = lay_out(spec, constant_box=False, detailed=True)
     tally = np.zeros(layout.size, np.int64)
     for piece in pieces:
         _count(tally, layout, Sample(spec, piece))
@@ -195,18 +212,23 @@ def tally_answers(spec: TaskSpec, pieces: Iterable[Tested], examples: int) -> Ta
     return tally
 
 
-def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str] = ()) -> None:
+def _count(tally: Tally, layout: Layout, sample: Sample, given: Collection[str] = ()) -> None:
     """Add a sample to a tally, in place. The parts named in `given` are skipped, because the caller fills them."""
-    advice = sample.spec.rate_advice
     if not np.isfinite(sample.answers).all():
-        raise ModelDiverged(f"some of the model's answers are not finite{advice}")
-    tally[ROWS] += sample.rows
-    try:
+        raise ModelDiverged(f"some of the model's answers are not finite{sample.spec.rate_advice}")
+    tally[ROWS] += int(sample.rows)
+    with _refusing_overflow(sample.spec):
         for part, place in layout.places():
             if part.name not in given:
                 tally[place] = part.added(tally[place], part.count(sample, layout.bins).reshape(-1))
+
+
+@contextmanager
+def _refusing_overflow(spec: TaskSpec) -> Iterator[None]:
+    try:
+        yield
     except OverflowError as error:
-        raise ModelDiverged(f"the model's errors cannot be added ({error}){advice}") from error
+        raise ModelDiverged(f"the model's errors cannot be added ({error}){spec.rate_advice}") from error
 
 
 def metrics_of(
@@ -220,14 +242,13 @@ def metrics_of(
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    layout = _layout_of(spec, constant_box, detailed)
-    sums = _sums(spec, layout, tally)
-    if not sums:
-        return {}
+    layout = lay_out(spec, constant_box, detailed)
+    sums, rows = _weighted_sums(spec, layout, tally)
     with np.errstate(all="ignore"):  # sites report their tallies, so the counts may contradict one another
         values = {
-            metric: formula(sums[part.name], int(tally[ROWS]), only_defined)
+            metric: formula(sums[part.name], rows, only_defined)
             for metric, (part, formula) in layout.metrics.items()
+            if part.name in sums
         }
     return {metric: value for metric, value in values.items() if math.isfinite(value)}
 
@@ -268,7 +289,13 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
         return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
     if not tally[EXAMPLES] and tally.any():
         return "it has counts, but no examples"
-    for part, place in _layout_of(spec, constant_box).places():
+    layout = lay_out(spec, constant_box)
+    if len(tally) > layout.size:
+        if (why := explain_impossible_sources(_read_sources(layout, tally), examples_of(tally))) is not None:
+            return why
+        if min(tally[EXAMPLES], tally[ROWS]) > 0 and _weighted_sums(spec, layout, tally)[1] <= 0:
+            return "its examples have no weight"
+    for part, place in layout.places():
         # These parts have only counts. In others, the digits of a sum may be negative.
         if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
             return f"a count for {part.name} is negative"
@@ -288,7 +315,7 @@ def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    sums = _sums(spec, _layout_of(spec, constant_box), tally)
+    sums = _sums(spec, lay_out(spec, constant_box), tally)
     if spec.kind != "detection" or "ap50" not in sums:
         return None
     return thresholds_of(score_counts_of(sums["ap50"], len(spec.labels), examples_of(tally)))
@@ -303,12 +330,14 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    sums = _sums(spec, _layout_of(spec, constant_box), tally)
+    sums = _sums(spec, lay_out(spec, constant_box), tally)
     ap50 = metrics_of(spec, tally, constant_box=constant_box).get("ap50")
     if spec.kind != "detection" or ap50 is None:
         return None
     counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
-    return findings_of(counts, spec.labels, min_score, images=examples_of(tally), ap50=ap50)
+    findings = findings_of(counts, spec.labels, min_score, images=examples_of(tally), ap50=ap50)
+    worth = _find_worth(spec, lay_out(spec, constant_box), tally)
+    return findings.model_copy(update={"effective_examples": worth and worth.examples})
 
 
 def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
@@ -320,56 +349,21 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    sums = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally)
-    rows = int(tally[ROWS])
-    known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
+    layout = lay_out(spec, constant_box=False, detailed=detailed)
+    metrics = metrics_of(spec, tally, detailed=detailed)
+    totals = Totals(_sums(spec, layout, tally), int(tally[ROWS]), *_weighted_sums(spec, layout, tally))
+    worth = _find_worth(spec, layout, tally)
+    known = assess_metrics(spec, metrics, examples_of(tally))
+    if worth is not None:  # only an accuracy has an interval so far
+        intervals = {name: estimate_share(metrics[name], worth.examples) for name in known.intervals}
+        known = known.model_copy(update={"intervals": intervals})
     by_head = {}
     # Each head with labels is assessed like a separate model. Its rows are its steps in all examples.
     for head in filter(lambda one: one.has_loss, spec.heads):
         head_spec = describe_as_task(spec, head)
         of_head = assess_metrics(head_spec, {}, examples_of(tally))
-        by_head[head.name] = _assess_sums(
-            of_head, head_spec, select_head_sums(head, sums), rows * math.prod(head.steps)
-        )
-    return with_head_results(_assess_sums(known, spec, sums, rows), by_head)
-
-
-def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
-    """Return the assessment `known` with what follows from the parts of a tally that has this many rows.
-
-    The part `naive` has the errors of a forecast's naive answers. `labels` [3, labels] has each label's right answers,
-    its examples, and how often it was answered. `moments` has the sums from which the errors of each predicted number
-    follow.
-    """
-    if "naive" in sums:
-        known = known.model_copy(update={"naive": read_naive_errors(name_naive_forecasts(spec), sums["naive"], rows)})
-    if "labels" in sums and spec.labels:
-        found = assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
-        return _assess_histograms(found, spec, sums, rows) if spec.kind == "classification" else found
-    if "moments" in sums and spec.kind == "regression" and spec.labels:
-        return assess_errors(known, dict(zip(spec.labels, errors_in(sums["moments"], rows), strict=True)))
-    return known
-
-
-def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
-    """Add what a classifier's histograms of scores show, if the tally has any.
-
-    The histograms can show a class whose probabilities are too high or too low on average (`miscalibration`). For two
-    classes they also show the finds and false alarms that other thresholds would give (`trades`).
-    """
-    is_binary = len(spec.labels) == 2
-    # With two classes only the second is counted, so the pooled histograms are the same as its own.
-    ranks = sums.get("ranks", sums.get("pooled ranks") if is_binary else None)
-    if ranks is None or (spec.steps and spec.thresholds is None):
-        return found
-    # [counted classes, 2, bins]: the examples that have the class, and the others.
-    histograms = ranks.reshape(len(spec.labels) - is_binary, 2, -1)
-    logits = list_rank_logits(histograms.shape[-1])
-    # The sum of each class's probabilities, taking each example to be in the middle of its bin.
-    expected = histograms.sum(1) @ (1 / (1 + np.exp(-logits)))
-    fault = None if spec.steps else find_shifted_class(spec, expected, histograms[:, 0].sum(1), rows)
-    trades = estimate_trades(spec, sums["labels"].reshape(3, -1), histograms[0], logits) if is_binary else ()
-    return found.model_copy(update={"trades": trades, "miscalibration": fault})
+        by_head[head.name] = assess_totals(of_head, head_spec, totals.select_head(head), worth)
+    return with_head_results(assess_totals(known, spec, totals, worth), by_head)
 
 
 def assess_client_tallies(spec: TaskSpec, tallies: Mapping[str, Tally]) -> Assessment:
@@ -442,56 +436,41 @@ def examples_of(tally: Tally) -> int:
 def _place_of(spec: TaskSpec, metric: str) -> slice:
     """Return the place of a metric's part in a tally that is not detailed and has no constant box."""
     name = recipe_of(spec, metric)[0].name
-    return next(place for part, place in _layout_of(spec, constant_box=False).places() if part.name == name)
+    return next(place for part, place in lay_out(spec, constant_box=False).places() if part.name == name)
 
 
-def _sums(spec: TaskSpec, layout: _Layout, tally: Tally) -> dict[str, Tally]:
+def _sums(spec: TaskSpec, layout: Layout, tally: Tally) -> dict[str, Tally]:
     """Return a tally's parts by name; none if it has no examples."""
-    if tally.shape != (layout.size,):
+    if tally.shape != (layout.size,) and tally.shape not in _list_supplemented_shapes(layout):
         raise DataInvalid(
             f"a tally has the shape {list(tally.shape)}: expected {layout.size} numbers for task {spec.task}"
         )
     return {part.name: tally[place] for part, place in layout.places() if min(tally[EXAMPLES], tally[ROWS]) > 0}
 
 
-def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _Layout:
-    """Lay out a task's tally within `limits.TALLY_NUMBERS`.
-
-    The metrics are taken in their order, as far as they fit with `MIN_BINS` bins. The remaining room is then shared
-    among their histograms.
-    """
-    parts = dict[str, Part]()
-    metrics = dict[str, tuple[Part, Formula]]()
-    for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
-        part, formula = find_head_recipe(spec, metric) or recipe_of(spec, metric)
-        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
-            parts[part.name] = part
-            metrics[metric] = (part, formula)
-    # After the metrics come the parts for the baselines: of each head, of a detector, and of a forecast. A forecast's
-    # are added without a check of the room.
-    for part in list_verdict_parts(spec):
-        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
-            parts[part.name] = part
-    if constant_box and spec.kind == "detection" and "ap50" in metrics:
-        room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
-        part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
-        if part.fixed <= room:
-            parts[part.name] = part
-            metrics[part.name] = (part, formula)
-    if names := name_naive_forecasts(spec):
-        moments, _ = recipe_of(spec, "r2_score")
-        parts |= {part.name: part for part in (moments, make_naive_part(names))}
-    # With 0 bins, `_size` counts only the numbers outside the histograms.
-    histograms = sum(part.histograms for part in parts.values())
-    bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
-    # This part is added after the bins are fixed, so it changes no metric. It may exceed the limit, because a detailed
-    # tally is never sent. It is needed only for a trainer that returns its answers.
-    if detailed and spec.predicts and spec.kind != "detection":
-        part, _ = recipe_of(spec, "r2_score" if spec.kind == "regression" else "balanced_accuracy")
-        parts.setdefault(part.name, part)
-    return _Layout(parts, metrics, bins)
+def _weighted_sums(spec: TaskSpec, layout: Layout, tally: Tally) -> tuple[Mapping[str, Array], Fraction]:
+    """Return a tally's parts by name, and its rows, both with their sample weights if there are any."""
+    sums = _sums(spec, layout, tally)
+    differences = tally[layout.size + SOURCE_NUMBERS :]
+    if not sums or not differences.any():
+        return sums, Fraction(int(tally[ROWS]))
+    return _weigh(layout).read(differences, sums, int(tally[ROWS]))
 
 
-def _size(parts: Collection[Part], bins: int) -> int:
-    """Return the length of a tally with these parts, if each histogram has this many bins."""
-    return HEAD + sum(part.size(bins) for part in parts)
+def _find_worth(spec: TaskSpec, layout: Layout, tally: Tally) -> Worth | None:
+    if len(tally) == layout.size:
+        return None
+    return find_worth(spec, _read_sources(layout, tally), examples_of(tally), int(tally[ROWS]))
+
+
+def _read_sources(layout: Layout, tally: Tally) -> Tally:
+    return tally[layout.size : layout.size + SOURCE_NUMBERS]
+
+
+def _weigh(layout: Layout) -> WeightedLayout:
+    return lay_out_weighted(layout, limits.SUPPLEMENT_NUMBERS - SOURCE_NUMBERS)
+
+
+def _list_supplemented_shapes(layout: Layout) -> list[tuple[int]]:
+    """Return the shapes of a tally with sources, and of one with weights."""
+    return [(layout.size + SOURCE_NUMBERS + size,) for size in (0, _weigh(layout).size)]

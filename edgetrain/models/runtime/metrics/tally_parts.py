@@ -14,7 +14,7 @@ that adding it is exact.
 
 "Site" stands for any client here, also a device. *Answers* are the model's outputs. *Rows* are what a mean is taken
 over: examples, or their steps or pixels if each has a label. *Pooled* counts treat each label of each example as one
-yes-or-no question, as micro averages do. `Counts` is an array of int64.
+yes-or-no question, as micro averages do. `Counts` are int64, or floats if they are weighted.
 
 All formulas take the same three arguments, and all `count` functions the same two, so many ignore one as `_`. With
 `only_defined`, a metric that would divide by zero is NaN; without it, the metric gets a default such as 0.
@@ -22,7 +22,7 @@ All formulas take the same three arguments, and all `count` functions the same t
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property, partial
 from typing import Final
@@ -48,9 +48,10 @@ from edgetrain.models.detection.thresholds import ScoreCounts
 from edgetrain.models.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
 from edgetrain.models.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
 from edgetrain.models.runtime.metrics.heads import split_heads
-from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, measure_errors
-from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE
+from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers
+from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE, average_rows
 from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, numbers_of
+from edgetrain.models.runtime.stored_examples import repeat_for_answers
 
 #: These metrics divide a label's correct predictions by s * its examples + (1 - s) * its predictions. This maps each
 #: metric to its s, which is called `of_truth` below.
@@ -83,34 +84,52 @@ class Sample:
 
     `tested` has the labels, the answers and the mean loss. `measure` computes the metrics that a Keras task defines as
     functions. The inputs `x` give the *naive answers*, which need no model, such as a forecast's last reading.
+    Rows with the sample weight 0 are left out too. The others count once, or by their weights if `is_weighted`.
     """
 
-    def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None, x: Array | None = None) -> None:
+    def __init__(
+        self,
+        spec: TaskSpec,
+        tested: Tested,
+        measure: Measure | None = None,
+        x: Array | None = None,
+        *,
+        is_weighted: bool = False,
+    ) -> None:
         self.x = x
         self._measure = measure
-        self._tested = tested
+        self.tested = tested
         self.spec = spec
-        kept = slice(None) if tested.counted is None else tested.counted
-        self.labels = tested.labels[kept]
-        self.answers = tested.answers[kept]
+        weights = None if spec.kind == "detection" else tested.sample_weight
+        self._counted = tested.counted if weights is None or weights.all() else weights > 0
+        #: Selects the rows that count.
+        self.kept = slice(None) if self._counted is None else self._counted
+        self.labels = tested.labels[self.kept]
+        self.answers = tested.answers[self.kept]
+        #: The weight of each of `answers`, or None if all count once.
+        self.weights = weights[self.kept] if is_weighted and weights is not None else None
         #: The weight of a site's mean: its examples, or their steps that count.
-        self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
+        self.rows: float = self.labels.size if spec.kind == "classification" else len(self.labels)
         # Each step or pixel has its own numbers, which are on the last axis.
         if spec.has_shaped_numbers:
             self.rows = self.labels.size // self.labels.shape[-1]
+        if self.weights is not None:
+            self.rows = float(self.weights.sum())
 
     @cached_property
     def classes(self) -> Answers:
         """Return the answers in the format of the class metrics."""
-        return answers_of(self.spec.kind, self.labels, self.answers, self.spec.thresholds)
+        answers = answers_of(self.spec.kind, self.labels, self.answers, self.spec.thresholds)
+        return answers if self.weights is None else replace(answers, weights=self.weights.ravel())
 
     @cached_property
     def heads(self) -> dict[str, "Sample"]:
         """Return the sample of each head, by its name. A *head* is one output of a model that has several."""
-        by_head = split_heads(self.spec, self.labels, self.answers)
-        return {
-            name: Sample(one.spec, Tested(one.labels, one.answers, None, math.nan)) for name, one in by_head.items()
-        }
+        samples = {}
+        for name, one in split_heads(self.spec, self.labels, self.answers).items():
+            weights = None if self.weights is None else repeat_for_answers(self.weights, one.answers)
+            samples[name] = Sample(one.spec, Tested(one.labels, one.answers, None, math.nan, weights), is_weighted=True)
+        return samples
 
     @cached_property
     def matches(self) -> dict[int, Matches]:
@@ -120,16 +139,18 @@ class Sample:
     def mean(self, metric: str) -> float:
         """Return the site's own value of a metric."""
         if metric == "loss":
-            return self._tested.loss
+            return self.tested.loss
         if metric in self.spec.own_metrics:
             return self._own[metric]
-        return measured(self.spec.kind, [metric], self.labels, self.answers, self.spec.thresholds)[metric]
+        spec = self.spec
+        return measured(spec.kind, [metric], self.labels, self.answers, spec.thresholds, weights=self.weights)[metric]
 
     @cached_property
     def _own(self) -> dict[str, float]:
         """Return the metrics that the task defines as functions."""
-        tested = self._tested
-        return {} if self._measure is None else self._measure(tested.labels, tested.answers, tested.counted)
+        tested = self.tested
+        weights = self._counted if self.weights is None else tested.sample_weight
+        return {} if self._measure is None else self._measure(tested.labels, tested.answers, weights)
 
 
 @dataclass(frozen=True)
@@ -163,8 +184,10 @@ class Part:
         return self.fixed + self.histograms * bins
 
 
+#: A number of rows, or their total weight.
+Rows = int | Fraction
 #: Returns a metric for a part's sums, the rows of all sites, and `only_defined`. NaN: it is undefined.
-Formula = Callable[[Counts, int, bool], float]
+Formula = Callable[[Counts, Rows, bool], float]
 
 
 def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
@@ -218,7 +241,7 @@ def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
     # Each class takes one number for its objects, and one for each box.
     boxes = grid_boxes(room // classes - 1)
     part = Part(CONSTANT_AP50, lambda sample, _: count_hits(sample.labels, classes, boxes), classes * (1 + len(boxes)))
-    return part, lambda sums, images, _: best_constant(sums.reshape(classes, -1), images)
+    return part, lambda sums, images, _: best_constant(sums.reshape(classes, -1), int(images))
 
 
 # --- means over examples ------------------------------------------------------------------------------------------
@@ -233,7 +256,7 @@ def _count_mean(metric: str, sample: Sample, _: int) -> Counts:
     return counted_mean(sample.mean(metric), sample.rows)
 
 
-def counted_mean(mean: float, rows: int) -> Counts:
+def counted_mean(mean: float, rows: float) -> Counts:
     """Return a client's numbers for a mean: a flag, followed by the digits of `mean * rows`.
 
     If that product is NaN or too large, the flag is 1 and the digits are zeros.
@@ -243,7 +266,7 @@ def counted_mean(mean: float, rows: int) -> Counts:
     return np.array([not is_number, *encode_digits([Fraction(total if is_number else 0)])], np.int64)
 
 
-def _mean(sums: Counts, rows: int, _: bool) -> float:
+def _mean(sums: Counts, rows: Rows, _: bool) -> float:
     """Return the mean over all rows, or NaN if any client has set the flag of `counted_mean`."""
     return math.nan if sums[0] else float(decode_digits(sums[1:])[0] / rows)
 
@@ -254,20 +277,20 @@ def _mean(sums: Counts, rows: int, _: bool) -> float:
 def _count_pooled(sample: Sample, _: int) -> Counts:
     """Return the four pooled counts to which the factors of `CELLS` apply."""
     pooled = sample.classes.pooled
-    return np.array([len(pooled.given), *pooled.counts[:, 0]], np.int64)
+    return np.append(pooled.count(np.ones_like(pooled.truth)), pooled.counts[:, 0])
 
 
-def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: int, only_defined: bool) -> float:
+def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: Rows, only_defined: bool) -> float:
     """Return `share_of` for the `counted` labels, whose counts begin at position `begin` of the sums."""
     return share_of(sums[begin:].reshape(3, -1)[:, counted], of_truth=of_truth, only_defined=only_defined)
 
 
-def _overlap(counted: slice, sums: Counts, _: int, only_defined: bool) -> float:
+def _overlap(counted: slice, sums: Counts, _: Rows, only_defined: bool) -> float:
     """Return the mean intersection over union of the `counted` labels."""
     return overlap_of(sums.reshape(3, -1)[:, counted], only_defined=only_defined)
 
 
-def _cell(factors: tuple[int, ...], sums: Counts, *_: int) -> float:
+def _cell(factors: tuple[int, ...], sums: Counts, *_: Rows) -> float:
     return float(sums @ factors)
 
 
@@ -279,20 +302,21 @@ def _count_moments(sample: Sample, _: int) -> Counts:
     truth, predicted = numbers_of(
         sample.labels, sample.answers, None if sample.spec.kind == "regression" else sample.classes
     )
+    weights = None if sample.weights is None else sample.weights.ravel()
     return encode_digits(
         total
         for t, e in zip(truth.T, (predicted - truth).T, strict=True)
         for total in (
-            compute_sum(t),
-            compute_sum_of_products(t, t),
-            compute_sum(e),
-            compute_sum_of_products(e, e),
-            compute_sum_of_products(t, e),
+            compute_sum(t, weights),
+            compute_sum_of_products(t, t, weights),
+            compute_sum(e, weights),
+            compute_sum_of_products(e, e, weights),
+            compute_sum_of_products(t, e, weights),
         )
     )
 
 
-def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
+def errors_in(sums: Counts, rows: Rows) -> list[NumberErrors]:
     """Return the errors of each predicted number, from the sums of the part `moments`."""
     errors = []
     for digits in sums.reshape(-1, 5 * WIDTH):
@@ -307,7 +331,7 @@ def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
     return errors
 
 
-def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> float:
+def _of_moments(metric: str, sums: Counts, rows: Rows, only_defined: bool) -> float:
     """Return R² or a correlation (`edgetrain.models.runtime.metrics.number_metrics`), averaged over the numbers."""
     values = []
     for digits in sums.reshape(-1, 5 * WIDTH):
@@ -348,14 +372,17 @@ def _count_naive_errors(names: Sequence[str], sample: Sample, _: int) -> Counts:
     sums: list[float] = []
     for name in names:
         if name in answers and np.isfinite(answers[name]).all():
-            errors = measure_errors(answers[name], sample.labels)
-            sums += [sample.rows, sample.rows * errors[MAE], sample.rows * errors[RMSE] ** 2]
+            errors = answers[name].astype(np.float64) - sample.labels.reshape(answers[name].shape)
+            sums += [
+                sample.rows,
+                *(sample.rows * average_rows(one, sample.weights) for one in (abs(errors), errors**2)),
+            ]
         else:
             sums += [0, 0, 0]
     return encode_digits(map(Fraction, sums))
 
 
-def read_naive_errors(names: Sequence[str], sums: Counts, rows: int) -> dict[str, dict[str, float]]:
+def read_naive_errors(names: Sequence[str], sums: Counts, rows: Rows) -> dict[str, dict[str, float]]:
     """Return the errors of the naive answers that cover all `rows`, from the sums of the part `naive`."""
     errors = {}
     for name, digits in zip(names, sums.reshape(len(names), -1), strict=True):
@@ -386,7 +413,8 @@ def _count_ranks(answers: Answers, bins: int) -> Counts:
     # the label and one more if not, so that a single `bincount` fills them all.
     places = _bins_of(np.arcsinh(logits), -math.asinh(LOGIT), math.asinh(LOGIT), bins)
     histograms = 2 * np.arange(chances.shape[1]) + ~answers.truth[:, answers.counted]
-    return np.bincount((histograms * bins + places).reshape(-1), minlength=2 * chances.shape[1] * bins)
+    weights = None if answers.weights is None else np.repeat(answers.weights, chances.shape[1])
+    return np.bincount((histograms * bins + places).reshape(-1), weights, 2 * chances.shape[1] * bins)
 
 
 def list_rank_logits(bins: int) -> Array:
@@ -394,7 +422,7 @@ def list_rank_logits(bins: int) -> Array:
     return np.asarray(np.sinh(math.asinh(LOGIT) * (1 - (2 * np.arange(bins) + 1) / bins)))
 
 
-def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
+def _auc(labels: int, sums: Counts, _: Rows, only_defined: bool) -> float:
     """Return the AUC; the examples in a bin count as having equal scores."""
     # Bins go from high scores to low ones. An example without the label is outranked by those with it in earlier bins,
     # and by half of those in its own.
@@ -406,7 +434,7 @@ def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
     return mean_of(areas, 0.5, only_defined=only_defined)
 
 
-def _pr_auc(sums: Counts, _: int, only_defined: bool) -> float:
+def _pr_auc(sums: Counts, _: Rows, only_defined: bool) -> float:
     """Return the area under the precision-recall curve: the mean, over the positives, of the precision at their bin."""
     has, lacks = sums.reshape(2, -1)
     return mean_of([has @ _precisions(has, lacks) / has.sum()] if has.any() else [], 0.0, only_defined=only_defined)
@@ -414,7 +442,7 @@ def _pr_auc(sums: Counts, _: int, only_defined: bool) -> float:
 
 def _precisions(right: Counts, wrong: Counts) -> Array:
     """Return for each bin the precision of all predictions in that bin and in those with higher scores."""
-    return np.asarray(right.cumsum() / np.maximum((right + wrong).cumsum(), 1))
+    return np.asarray(right.cumsum() / np.maximum((right + wrong).cumsum(), np.finfo(float).tiny))
 
 
 def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
@@ -460,7 +488,7 @@ def _logit(scores: Array | float) -> Array:
     return np.asarray(np.log(scores) - np.log1p(-scores))
 
 
-def _average_precision(overlaps: int, classes: int, sums: Counts, _: int, only_defined: bool) -> float:
+def _average_precision(overlaps: int, classes: int, sums: Counts, _: Rows, only_defined: bool) -> float:
     """Return COCO's average precision: at each recall, the best precision at this or a higher one."""
     values = []
     for objects, by_overlap in zip(sums[:classes], sums[classes:].reshape(classes, overlaps, 2, -1), strict=True):

@@ -14,7 +14,7 @@ from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SiteInvalid, WorkRefused
 from edgetrain.federated.sums.tallies import sum_tallies
-from edgetrain.models.runtime.metrics import tallies
+from edgetrain.models.runtime.metrics import tallies, tally_layout
 from edgetrain.sdk.sites.asking import Questions
 from edgetrain.server.rounds.participants import site_rounds
 from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
@@ -72,7 +72,11 @@ def test_beside_noisy_sites_an_exact_one_sends_only_two_counts(operator: Operato
     operator.collect(1)
     summed = sum_last_tallies(operator)
     others = tallies.with_sum(SPEC, summed.total, "accuracy", 0)
-    assert (len(summed.clients), others[tallies.HEAD :].any(), others[tallies.ROWS] % tallies.MAX_EXAMPLES) == (
+    assert (
+        len(summed.clients),
+        others[tally_layout.HEAD :].any(),
+        others[tally_layout.ROWS] % tallies.MAX_EXAMPLES,
+    ) == (
         3,
         False,
         0,
