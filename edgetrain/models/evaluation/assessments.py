@@ -27,7 +27,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment, ClassCounts
-from edgetrain.contracts.metrics import ACCURACIES, is_score, main_metric, noise_words
+from edgetrain.contracts.metrics import ACCURACIES, RMSE, is_score, main_metric, noise_words
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_sources, name_source
@@ -185,6 +185,8 @@ def _judge_results(
     )
     low, high = found.intervals.get(judged_metric, (1, 0))  # without an interval, an empty one
     is_in_doubt = not is_no_better and low <= found.baseline[judged_metric] <= high
+    if judged_metric == RMSE and "r2_score" in found.intervals:  # it compares both errors on the same examples
+        is_in_doubt = not is_no_better and found.intervals["r2_score"][0] <= 0
     # An interval that includes the constant answer is a fault only for numbers on many sources. With few, the summary
     # only mentions it.
     sources = found.sources or found.clients

@@ -5,10 +5,12 @@ from functools import cache
 
 import numpy as np
 
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.models.runtime.metrics.evaluation import detections_in
 from edgetrain.tasks.compiler.specs import task_spec
+from edgetrain.tasks.kinds import LOSS_OF_KIND
 from edgetrain.tasks.registry import get_task
+from tests.helpers.fakes.programs import SPEC
 
 
 @dataclass
@@ -31,8 +33,29 @@ class Echo:
         return float(np.abs(x).mean(dtype=np.float64))
 
     def measure(self, labels, answers, counted):
-        kept = answers if counted is None else answers[counted]
-        return {name: float(kept[..., 0].mean(dtype=np.float64)) for name in self.spec.own_metrics}
+        return {name: float(np.average(answers[..., 0].astype(float), weights=counted)) for name in self.spec.own_metrics}
+
+
+def echo(kind, width, metrics, steps=(), **more):
+    y = TensorSpec(name="y", shape=steps if kind == "classification" else (width,))
+    labels = tuple(map(str, range(width)))
+    return Echo(
+        SPEC.model_copy(
+            update={"kind": kind, "labels": labels, "metrics": metrics, "y": (y,), "loss": LOSS_OF_KIND[kind], **more}
+        )
+    )
+
+
+def sample(kind, width, rows=(600,), seed=0):
+    """Return a mediocre model's answers, and the labels."""
+    rng = np.random.default_rng(seed)
+    noise = rng.normal(size=(*rows, width))
+    if kind == "regression":
+        y = rng.uniform(5, 9, noise.shape).astype(np.float32)
+        return (y + noise).astype(np.float32), y
+    y = rng.integers(width, size=rows) if kind == "classification" else rng.integers(2, size=noise.shape)
+    has = np.eye(width)[y] if kind == "classification" else y
+    return (2 * has - 1 + 1.5 * noise).astype(np.float32), y
 
 
 @cache

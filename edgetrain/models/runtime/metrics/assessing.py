@@ -35,7 +35,11 @@ from edgetrain.models.runtime.metrics.class_results import assess_classes
 from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.number_results import assess_numbers, make_timeline
-from edgetrain.models.runtime.metrics.source_intervals import add_source_intervals, cover_file_clients
+from edgetrain.models.runtime.metrics.source_intervals import (
+    add_gain_interval,
+    add_source_intervals,
+    cover_file_clients,
+)
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, answers_of
 from edgetrain.models.runtime.metrics.trades import count_trades
 from edgetrain.models.runtime.stored_examples import (
@@ -194,7 +198,7 @@ def _assess_model(
             spec.kind, labels, answers, counted if weights is None else weights, owners, spec.thresholds
         )
         found = found.model_copy(update={"by_client": rank_clients(*results)})
-    found = add_source_intervals(found, spec, rows)
+    found = add_gain_interval(add_source_intervals(found, spec, rows), rows)
     if clients:
         return found.model_copy(update={"clients": found.sources})
     found = found.model_copy(update={"are_periods": is_forecast(spec)})

@@ -18,10 +18,11 @@ from edgetrain.common.intervals import (
     count_independent,
     count_sources,
     cover_intervals,
+    estimate_mean,
     spread_of_mean,
     sum_sources,
 )
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.models.runtime.metrics.answer_rows import AnswerRows
@@ -53,7 +54,7 @@ def add_source_intervals(found: Assessment, spec: TaskSpec, rows: AnswerRows) ->
         least = found.intervals.get(name) if rows.weights is None else _convert_ends(name, of_examples.estimate(scale))
         ends = _convert_ends(name, of_sources.estimate(scale))
         intervals[name] = cover_intervals(ends, least or ends)
-        effective = effective or _count_worth(of_sources, of_examples, scale)
+        effective = effective or count_worth(of_sources, of_examples, scale)
     return found.model_copy(
         update={
             "intervals": intervals,
@@ -79,6 +80,29 @@ def cover_file_clients(found: Assessment, spec: TaskSpec, rows: AnswerRows, clie
             intervals[name] = cover_intervals(ends, intervals.get(name, ends))
     count = None if found.sources else count_sources(clients)
     return found.model_copy(update={"intervals": intervals, "clients": count})
+
+
+def add_gain_interval(found: Assessment, rows: AnswerRows) -> Assessment:
+    """Give a model that is judged by its RMSE the interval of its R², which compares it with the mean row by row.
+
+    A few large labels, as among counts that are mostly zero, widen the RMSE's own interval until it has the constant
+    answer's. But they raise both errors alike.
+    """
+    if (
+        SHORT_METRICS.get(found.metric, found.metric) != RMSE
+        or len(found.numbers) != 1
+        or "r2_score" not in found.scores
+    ):
+        return found
+    (errors,) = found.numbers.values()
+    truth, answers = (one.astype(np.float64).ravel() for one in (rows.labels, rows.answers))
+    gains = ((truth - errors.mean) ** 2 - (truth - answers) ** 2) / errors.deviation**2
+    groupings = [rows.examples] if rows.sources is None else [rows.examples, rows.sources]
+    intervals = [estimate_mean(sum_sources(gains, groups, rows.weights), "any") for groups in groupings]
+    if None in intervals:
+        return found
+    low, high = cover_intervals(*filter(None, intervals))
+    return found.model_copy(update={"intervals": {**found.intervals, "r2_score": (low, min(high, 1.0))}})
 
 
 def score_rows(spec: TaskSpec, rows: AnswerRows) -> dict[str, RowScore]:
@@ -108,7 +132,7 @@ def _convert_ends(name: str, ends: Interval) -> Interval:
     return (math.sqrt(low), math.sqrt(high)) if name == RMSE else (low, high)
 
 
-def _count_worth(of_sources: Spread, of_examples: Spread, scale: Scale) -> float:
+def count_worth(of_sources: Spread, of_examples: Spread, scale: Scale) -> float:
     """Return how many independent examples would measure a score as precisely."""
     if scale == "share":
         return count_independent(*of_sources)

@@ -9,8 +9,8 @@ and each counts as a single example. The same holds if the answers have no simpl
 
 An owner without sources and weights sends zeros, and its examples count as independent.
 
-The *spread* of some examples is their weight squared, divided by their effective number. It is proportional to the
-variance of their weighted sum, so the spreads of independent owners add up.
+The *dispersion* of some examples is their weight squared, divided by their effective number. It is proportional to the
+variance of their weighted sum, so the dispersions of independent owners add up.
 """
 
 import math
@@ -20,25 +20,30 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Int64
-from edgetrain.common.intervals import SourceSums, Z, compute_margin, count_effective, count_independent, sum_sources
-from edgetrain.contracts import SOURCES, TaskSpec
+from edgetrain.common.intervals import Scale, SourceSums, count_effective, spread_of_mean, sum_sources
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
 from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digits
+from edgetrain.models.runtime.metrics.source_intervals import count_worth
 from edgetrain.models.runtime.metrics.tally_parts import Sample
 from edgetrain.models.runtime.stored_examples import Beside, repeat_for_answers
 
-#: The sums of `_sum_mean`: a `SourceSums` over sources, one over examples, and both spreads of the unscored sources.
+#: The sums of `_sum_mean`: a `SourceSums` over sources, one over examples, and both dispersions if unscored.
 MEAN_SUMS: Final = 2 * len(SourceSums._fields) + 2
-#: The examples, their rows, their weight and the rows' `inequality`. The sums of two means follow: with the sample
-#: weights, and with weights that balance the classes.
-FIRST_SUMS: Final = 4
+#: The examples, their sources, their rows, their weight and the rows' `inequality`. The sums of two means follow: with
+#: the sample weights, and with weights that balance the classes.
+FIRST_SUMS: Final = 5
 SOURCE_NUMBERS: Final = (FIRST_SUMS + 2 * MEAN_SUMS) * WIDTH
 
 
 class Worth(NamedTuple):
-    """How many independent `examples` a test is worth, and by what `class_effect` a class's examples are divided."""
+    """How many independent `examples` a test is worth, and by what `class_effect` a class's examples are divided.
+
+    `sources` is None if each example is its own source.
+    """
 
     examples: float
     class_effect: float
+    sources: int | None
 
 
 class _Rows(NamedTuple):
@@ -50,7 +55,7 @@ class _Rows(NamedTuple):
     values: Array | None
 
 
-def count_sources(spec: TaskSpec, sample: Sample | None, beside: Beside, examples: int, min_group: int) -> Int64:
+def tally_sources(spec: TaskSpec, sample: Sample | None, beside: Beside, examples: int, min_group: int) -> Int64:
     """Return the `SOURCE_NUMBERS` of an owner's test examples.
 
     Args:
@@ -63,7 +68,8 @@ def count_sources(spec: TaskSpec, sample: Sample | None, beside: Beside, example
     numbers = np.arange(examples)
     sources = beside.get(SOURCES, numbers)
     if sample is None or spec.kind == "detection":
-        rows = _Rows(sources, numbers, np.ones(examples), None)
+        weights = beside.get(SAMPLE_WEIGHT, np.ones(examples)).reshape(examples, -1).mean(1, np.float64)
+        rows = _Rows(sources, numbers, weights, None)
     else:
         sources, numbers = (repeat_for_answers(one, sample.tested.answers)[sample.kept] for one in (sources, numbers))
         weights = np.ones(sources.size) if sample.weights is None else sample.weights.ravel()
@@ -73,7 +79,8 @@ def count_sources(spec: TaskSpec, sample: Sample | None, beside: Beside, example
     inequality = float(len(rows.weights))
     if sample is not None and spec.kind == "classification" and not spec.heads:
         balanced, inequality = _balance(rows, sample.classes.given.astype(np.int64), min_group)
-    first = len(np.unique(rows.examples)), len(rows.weights), float(rows.weights.sum()), inequality
+    counts = len(np.unique(rows.examples)), len(np.unique(rows.sources)), len(rows.weights)
+    first = *counts, float(rows.weights.sum()), inequality
     return encode_digits(map(Fraction, (*first, *_sum_mean(rows), *_sum_mean(balanced))))
 
 
@@ -108,44 +115,41 @@ def _sum_mean(rows: _Rows) -> list[float]:
         return [*(total for groups in groupings for total in sum_sources(rows.values, groups, rows.weights)), 0, 0]
     sizes = (np.bincount(np.unique(groups, return_inverse=True)[1], rows.weights) for groups in groupings)
     # A whole number does not show the sizes of single sources.
-    spreads = [float(one.sum()) ** 2 / math.floor(count_effective(one) + 1e-9) for one in sizes]
-    return [*[0.0] * (MEAN_SUMS - len(spreads)), *spreads]
+    dispersions = [float(one.sum()) ** 2 / math.floor(count_effective(one) + 1e-9) for one in sizes]
+    return [*[0.0] * (MEAN_SUMS - len(dispersions)), *dispersions]
 
 
 def find_worth(spec: TaskSpec, numbers: Int64, examples: int, rows: int) -> Worth | None:
     """Return what a tally with so many examples and rows is worth; None if it has neither sources nor weights."""
     sums = [float(total) for total in decode_digits(numbers)]
-    covered_examples, covered_rows, weight, inequality = sums[:FIRST_SUMS]
+    covered_examples, sources, covered_rows, weight, inequality = sums[:FIRST_SUMS]
     if not covered_examples:
         return None
     # These belong to owners without sources and weights.
     other_rows = rows - covered_rows if covered_examples < examples else 0
-    other_spread = other_rows**2 / max(examples - covered_examples, 1)
+    other_dispersion = other_rows**2 / max(examples - covered_examples, 1)
     plain, balanced = (
-        np.add(_measure_spreads(spec, sums[begin : begin + MEAN_SUMS]), other_spread)
+        np.add(_measure_dispersions(spec, sums[begin : begin + MEAN_SUMS]), other_dispersion)
         for begin in (FIRST_SUMS, FIRST_SUMS + MEAN_SUMS)
     )
     effect = max(of_sources / of_examples for of_sources, of_examples in (plain, balanced))
     return Worth(
         float(np.clip((weight + other_rows) ** 2 / plain[0], 1, examples)),
         max(float(effect * (inequality + other_rows) / (covered_rows + other_rows)), 1),
+        round(examples - covered_examples + sources) if sources < covered_examples else None,
     )
 
 
-def _measure_spreads(spec: TaskSpec, sums: list[float]) -> tuple[float, float]:
-    """Return the spread of a mean over sources, and the one that it would have if the examples were independent."""
+def _measure_dispersions(spec: TaskSpec, sums: list[float]) -> tuple[float, float]:
+    """Return the dispersion of a mean over sources, and the one that it would have if the examples were independent."""
     size = len(SourceSums._fields)
     sources, examples = SourceSums(*sums[:size]), SourceSums(*sums[size : 2 * size])
     of_sources, of_examples = sums[2 * size :]
     if not sources.weight:
         return of_sources, of_examples
-    if spec.kind != "regression":
-        effective = count_independent(sources.mean, sources.share_variance, sources.sources, examples.sources)
-    elif 0 < sources.variance < math.inf:
-        variance = (compute_margin(sources.variance, sources.sources) / Z) ** 2
-        effective = max(examples.sources * min(examples.variance / variance, 1), sources.sources)
-    else:
-        effective = sources.sources
+    scale: Scale = "error" if spec.kind == "regression" else "share"
+    between, alone = (spread_of_mean(one, scale, examples.sources) for one in (sources, examples))
+    effective = 1.0 if between is None or alone is None else count_worth(between, alone, scale)
     return of_sources + sources.weight**2 / effective, of_examples + examples.weight_squares
 
 
@@ -154,13 +158,13 @@ def explain_impossible_sources(numbers: Int64, examples: int) -> str | None:
     sums = decode_digits(numbers)
     if min(sums) < 0:
         return "a sum over its sources is negative"
-    if sums[0] > examples:
-        return "its sources have more examples than it has"
+    if not sums[1] <= sums[0] <= examples:
+        return "it has more sources than examples"
     if not any(sums):
         return None
     size = len(SourceSums._fields)
     means = [sums[begin : begin + MEAN_SUMS] for begin in (FIRST_SUMS, FIRST_SUMS + MEAN_SUMS)]
-    # Each mean has both spreads of unscored sources, or a weight and its squares for both sources and examples.
+    # Each mean has both dispersions of unscored sources, or a weight and its squares for both sources and examples.
     scored = [(one[0], one[2], one[size], one[size + 2]) for one in means]
     is_whole = all(all(part) if any(part) else all(one[-2:]) for part, one in zip(scored, means, strict=True))
     return None if is_whole and all(sums[:FIRST_SUMS]) else "some sums over its sources are missing"

@@ -69,9 +69,9 @@ from edgetrain.models.runtime.metrics.heads import describe_as_task
 from edgetrain.models.runtime.metrics.source_tallies import (
     SOURCE_NUMBERS,
     Worth,
-    count_sources,
     explain_impossible_sources,
     find_worth,
+    tally_sources,
 )
 from edgetrain.models.runtime.metrics.tally_layout import EXAMPLES, ROWS, Layout, lay_out
 from edgetrain.models.runtime.metrics.tally_parts import (
@@ -153,7 +153,7 @@ def tally_of(
     measure = None if isinstance(program, SelfTrainingProgram) else program.measure
     sample = None if results is None else Sample(program.spec, results, measure, as_array(x), is_weighted=True)
     with _refusing_overflow(program.spec):
-        numbers = [tally, count_sources(program.spec, sample, y, len(x), min_group)]
+        numbers = [tally, tally_sources(program.spec, sample, y, len(x), min_group)]
         if weighted is not None and sample is not None:
             numbers.append(weighted.count(sample, _sums(program.spec, layout, tally), int(tally[ROWS])))
         elif weighted is not None:  # a trainer without `predict` has only its own means
@@ -337,7 +337,7 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
     counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
     findings = findings_of(counts, spec.labels, min_score, images=examples_of(tally), ap50=ap50)
     worth = _find_worth(spec, lay_out(spec, constant_box), tally)
-    return findings.model_copy(update={"effective_examples": worth and worth.examples})
+    return findings.model_copy(update={"effective_examples": worth.examples, "sources": worth.sources} if worth else {})
 
 
 def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
@@ -351,10 +351,11 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     """
     layout = lay_out(spec, constant_box=False, detailed=detailed)
     metrics = metrics_of(spec, tally, detailed=detailed)
-    totals = Totals(_sums(spec, layout, tally), int(tally[ROWS]), *_weighted_sums(spec, layout, tally))
+    is_weighted = bool(tally[layout.size + SOURCE_NUMBERS :].any())
+    totals = Totals(_sums(spec, layout, tally), int(tally[ROWS]), *_weighted_sums(spec, layout, tally), is_weighted)
     worth = _find_worth(spec, layout, tally)
     known = assess_metrics(spec, metrics, examples_of(tally))
-    if worth is not None:  # only an accuracy has an interval so far
+    if worth is not None:  # only an accuracy has an interval here
         intervals = {name: estimate_share(metrics[name], worth.examples) for name in known.intervals}
         known = known.model_copy(update={"intervals": intervals})
     by_head = {}

@@ -7,14 +7,14 @@ The predicted class is the one with the largest probability / threshold. An *ans
 a *find* if it is right, and otherwise a *false alarm*. A class is *rare* if it has fewer than `RARE` times the examples
 of the commonest class. In this module, `label` is usually a class's index, and `sizes` counts each class's examples.
 
-`assessing.py` calls `count_trades` if it has the logits of all test examples. `tallies.py` calls `estimate_trades` if
+`assessing.py` calls `count_trades` if it has the logits of all test examples. `assessing_sums.py` estimates them if
 it has only the sums that clients report.
 """
 
 import math
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -64,39 +64,53 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array, weights: Array | N
     return tuple(trade for trade in trades if trade is not None)
 
 
-def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Array) -> tuple[Trade, ...]:
-    """Return the table for the rare one of two classes, estimated from the clients' sums. The tuple may be empty.
+class BinnedScores(NamedTuple):
+    """What the clients' sums say about two classes: as numbers of examples, or as their weights.
 
-    Args:
-        spec: The task's description, with its labels and thresholds.
+    Attributes:
         counts: [3, 2]: each class's right answers, examples and answers, at the current thresholds.
         histograms: [2, bins]: how many examples fall into each bin of the second class's logit. Row 0 counts the
             examples of the second class, and row 1 those of the first.
         logits: [bins]: the logit that each bin stands for.
     """
-    current = normalize_thresholds(spec.thresholds, 2)
-    right, sizes, answers = counts.tolist()
-    # Clients report their counts, which may contradict one another. The histograms' rows are in the reverse order of
-    # the classes.
-    is_consistent = histograms.sum(1).tolist() == sizes[::-1] and all(
-        0 <= right[at] <= min(sizes[at], answers[at]) for at in range(2)
-    )
-    rare = _list_rare_classes(current, sizes)
-    if not is_consistent or not rare:
-        return ()
-    (label,) = rare
-    # For the first class, the two histograms swap their roles, and the logits change their sign.
-    class_histogram, others_histogram = histograms if label else histograms[::-1]
-    class_logits = logits if label else -logits
 
-    def count_at(threshold: float) -> tuple[float, float, int]:
-        if threshold == current[label]:
-            return right[label], answers[label] - right[label], answers[label]
+    counts: Array
+    histograms: Array
+    logits: Array
+
+    def count_given(self, label: int, threshold: float | None) -> tuple[float, float]:
+        """Return a class's finds and false alarms at a threshold, or with None at the current one."""
+        if threshold is None:
+            right, _, answers = self.counts[:, label].tolist()
+            return right, answers - right
         # With two classes, a class is predicted if its probability reaches its threshold. The logarithm is that
         # threshold's logit. All examples of a bin count on the same side, which makes the result an estimate.
-        is_given = class_logits >= math.log(threshold / (1 - threshold))
-        finds, alarms = int(class_histogram[is_given].sum()), int(others_histogram[is_given].sum())
-        return finds, alarms, finds + alarms
+        # For the first class, the two histograms swap their roles, and the logits change their sign.
+        is_given = (self.logits if label else -self.logits) >= math.log(threshold / (1 - threshold))
+        finds, alarms = (self.histograms if label else self.histograms[::-1])[:, is_given].sum(1).tolist()
+        return finds, alarms
+
+
+def estimate_trades(spec: TaskSpec, counted: BinnedScores, weighted: BinnedScores) -> tuple[Trade, ...]:
+    """Return the table for the rare one of two classes, estimated from the clients' sums. The tuple may be empty."""
+    current = normalize_thresholds(spec.thresholds, 2)
+    right, sizes, answers = counted.counts.tolist()
+    amounts = weighted.counts[1].tolist()
+    # Clients report their counts, which may contradict one another. The histograms' rows are in the reverse order of
+    # the classes.
+    is_consistent = counted.histograms.sum(1).tolist() == sizes[::-1] and all(
+        0 <= right[at] <= min(sizes[at], answers[at]) for at in range(2)
+    )
+    rare = _list_rare_classes(current, amounts)
+    if not is_consistent or not rare or weighted.histograms.min() < 0:
+        return ()
+    (label,) = rare
+
+    def count_at(threshold: float) -> tuple[float, float, int]:
+        other = None if threshold == current[label] else threshold
+        # In this unit, the class's examples weigh as much as their number.
+        finds, alarms = (one * sizes[label] / amounts[label] for one in weighted.count_given(label, other))
+        return finds, alarms, int(sum(counted.count_given(label, other)))
 
     trade = _tabulate(spec.labels[label], sizes[label], sum(sizes), current[label], count_at)
     return () if trade is None else (trade.model_copy(update={"is_estimate": True}),)

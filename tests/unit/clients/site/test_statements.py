@@ -51,7 +51,11 @@ def sum_last_tallies(operator: Operator):
     """Return the sum of the last evaluation, as the operator can read it."""
     terms = site_rounds.build_site_terms(read_run_record(operator.stores.runs, RUN), 1, "evaluate")
     return sum_tallies(
-        tallies_in(outcomes_of(operator.rows, terms)), tallies.tally_size(SPEC), terms, operator.stores.keeper
+        tallies_in(outcomes_of(operator.rows, terms)),
+        tallies.tally_size(SPEC),
+        terms,
+        operator.stores.keeper,
+        supplement_size=tallies.supplement_size(SPEC),
     )
 
 

@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 from sklearn import metrics as sk
 
 from edgetrain import limits
-from edgetrain.contracts import TensorSpec
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.federated.sums.wide_sums import MAX_SUM, decode_digits, encode_digits
 from edgetrain.models.detection.baselines import constant_metrics
@@ -27,37 +26,13 @@ from edgetrain.models.runtime.metrics.tallies import (
     thresholds_in,
 )
 from edgetrain.tasks.compiler.specs import task_spec
-from edgetrain.tasks.kinds import LOSS_OF_KIND
 from edgetrain.tasks.registry import get_task
-from tests.helpers.fakes.echoes import Echo, detections
-from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.echoes import detections, echo, sample
 
 OF_HISTOGRAMS = ("auc", "micro_auc", "pr_auc")
 ALL = (*CLASS_METRICS, *NUMBER_METRICS)
 #: Sites of unequal sizes, among them one without examples and one with a single example.
 CUTS = (0, 0, 1, 60, 150, None)
-
-
-def echo(kind, width, metrics, steps=(), **more):
-    y = TensorSpec(name="y", shape=steps if kind == "classification" else (width,))
-    labels = tuple(map(str, range(width)))
-    return Echo(
-        SPEC.model_copy(
-            update={"kind": kind, "labels": labels, "metrics": metrics, "y": (y,), "loss": LOSS_OF_KIND[kind], **more}
-        )
-    )
-
-
-def sample(kind, width, rows=(600,), seed=0):
-    """Return a mediocre model's answers, and the labels."""
-    rng = np.random.default_rng(seed)
-    noise = rng.normal(size=(*rows, width))
-    if kind == "regression":
-        y = rng.uniform(5, 9, noise.shape).astype(np.float32)
-        return (y + noise).astype(np.float32), y
-    y = rng.integers(width, size=rows) if kind == "classification" else rng.integers(2, size=noise.shape)
-    has = np.eye(width)[y] if kind == "classification" else y
-    return (2 * has - 1 + 1.5 * noise).astype(np.float32), y
 
 
 def summed(program, x, y, weights=None, cuts=CUTS):

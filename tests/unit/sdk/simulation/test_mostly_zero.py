@@ -9,6 +9,11 @@ from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.propose import source_from_bounds
 from edgetrain.inputs.tables.survey import Spread
+from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.evaluation import scores_of
+from tests.helpers.fakes.programs import SPEC
 
 QUICK = {"clients": 3, "baselines": False, "processes": 1, "say": lambda _: None}
 BY_HAND = """
@@ -39,20 +44,18 @@ def simulate(data, **options):
 
 @pytest.mark.parametrize("model", ["trees", None])
 def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
-    import onnxruntime
-
     result = simulate(policies(12_000, 0), learn="numbers", model=model, rounds=20)
     found = result.verdict.assessment
     assert found.metric == RMSE
     assert found.scores[MAE] > found.baseline[MAE]
-    assert "no better" not in str(result.verdict)
+    assert not result.verdict.is_poor
 
     new = policies(2000, 1).drop(columns="claims")
     new["power"] *= 2
     answers = np.ravel(result.predict(new))
     assert answers.min() == 0
     folder = result.save("saved", "onnx", columns=True)
-    session = onnxruntime.InferenceSession(folder / "model.onnx")
+    session = load_onnx_runtime().InferenceSession(folder / "model.onnx")
     inputs = {
         one.name: new[one.name].to_numpy(np.float32 if "float" in one.type else None) for one in session.get_inputs()
     }
@@ -88,6 +91,19 @@ def test_bounds_from_zero_may_be_those_of_counts(bounds, may_be_zero):
     assert (RMSE in source) == ("non_negative = True" in source) == may_be_zero
 
 
+@pytest.mark.parametrize("is_informed", [True, False])
+def test_a_few_large_counts_do_not_hide_whether_a_model_beats_the_mean(is_informed):
+    table = policies(800, 0)
+    truth = table[["claims"]].to_numpy(np.float32)
+    rates = (table.years * np.exp(-1.8 + table.power)).to_numpy(np.float32)[:, None]
+    answers = rates if is_informed else truth.mean() + 0.01 * (rates - rates.mean()) * (np.arange(800) < 5)[:, None]
+    spec = SPEC.model_copy(update={"kind": "regression", "labels": ("claims",), "metrics": (RMSE,)})
+    metrics = scores_of(spec, answers, truth)
+    found = assess_answers(spec, metrics, truth, answers)
+    assert found.intervals[RMSE][1] > found.baseline[RMSE]
+    assert verdict_of(metrics, found, is_federated=True).is_poor != is_informed
+
+
 def test_the_share_of_zeros_is_that_of_all_clients():
     spread = Spread()
     spread.add(np.array([0.0, 0, 0, np.nan]))
@@ -105,7 +121,6 @@ def test_intermittent_demand_is_forecast_by_its_mean(tmp_path):
     options = {**QUICK, "clients": None}
     result = edgetrain.simulate("demand", csv="parts", label_column="demand", ahead="1d", **options)
     found = result.verdict.assessment
-    print(result.verdict, found.numbers)
     assert found.metric == RMSE
     assert found.scores["r2_score"] > 0.15
     assert abs(found.numbers["demand"].bias) < 0.15 * found.numbers["demand"].mean
