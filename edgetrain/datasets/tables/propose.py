@@ -167,5 +167,5 @@ def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicVal
         first, open_named_tables(request.options, request.frames), choose_hold_out(request.options, request.seed)
     )
     scaled, origin, how = with_statistics(survey, public, rows)
-    reasons = [*explain_settings(survey, can_learn=False, can_keep=False), how]
+    reasons = [*explain_settings(scaled, can_learn=False, can_keep=False), how]
     return Proposal(task_source(scaled, origin, has_trees=first.learner is not None), reasons)

@@ -224,9 +224,11 @@ def with_statistics(
         # `square` is the mean of (2 * value - 1) ** 2, which is four times the mean square around the middle.
         variance = square / 4 - (mean - MIDDLE) ** 2
         # Noise can make the variance tiny or negative, so it has a floor that grows with the noise.
-        return _require_bounds(public, name).spread(
-            float(MIDDLE + trust * (mean - MIDDLE)), float(max(variance, min(error / 2, EVEN)))
-        )
+        mean = float(MIDDLE + trust * (mean - MIDDLE))
+        variance = float(max(variance, min(error / 2, EVEN)))
+        spread = _require_bounds(public, name).spread(mean, variance)
+        # The deviation of numbers that are mostly zero exceeds their mean.
+        return spread if variance > mean**2 else replace(spread, zero_share=0.0)
 
     def set_scale(column: Column) -> Column:
         if not isinstance(column, Number):

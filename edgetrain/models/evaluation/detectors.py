@@ -95,9 +95,11 @@ def describe_sources(found: AnswerResults | Findings) -> str:
     """Return the words after a number of test examples that say how many sources they have; "" if they have none."""
     sources = found.sources or found.clients
     name = name_source(found)
+    # The examples may be "of the sites" already.
+    start = ", from" if isinstance(found, AnswerResults) and found.tested_by in ("sites", "devices") else " of"
     if sources == 1:
-        return f" of one {name}, which cannot show how much {name}s differ"
-    return f" of {sources:,} {name}s" if sources else ""
+        return f"{start} one {name}, which cannot show how much {name}s differ"
+    return f"{start} {sources:,} {name}s" if sources else ""
 
 
 def counts_in_words(counts: BoxCounts) -> str:

@@ -859,6 +859,9 @@ export const TICKET = {
   "wants_omissions": {
    "type": "boolean"
   },
+  "wants_supplement": {
+   "type": "boolean"
+  },
   "requires": {
    "type": "array",
    "items": {
