@@ -82,16 +82,18 @@ def _measure_jumps(x: Array, classes: Array) -> tuple[Array, int]:
         is_new = (rows[:-1, hop : hop + shared] != rows[1:, :shared]).any(1)
         return np.append(0.0, is_new), -(-rows.shape[1] // hop)
     rows = x.reshape(len(x), -1)
-    values = np.nan_to_num(rows[:, spread_evenly(rows.shape[1], MAX_COLUMNS)].astype(np.float32))
+    values = np.array(rows[:, spread_evenly(rows.shape[1], MAX_COLUMNS)], np.float32, order="F")
+    values[~np.isfinite(values)] = 0
     # What a class has in common lasts as long as its run, and makes no example depend on another.
-    for column in values.T:
-        column -= (np.bincount(classes, column) / np.maximum(np.bincount(classes), 1))[classes]
+    sizes = np.maximum(np.bincount(classes), 1)
+    for column in values.T if classes.any() else ():
+        column -= (np.bincount(classes, column) / sizes).astype(np.float32)[classes]
     apart = _compare(values, None)
     is_alike = _compare(values, 1) < ALIKE * apart
     if not is_alike.any():
         return np.zeros(len(x)), 1
-    values = values[:, is_alike] / apart[is_alike].astype(np.float32)
-    return np.append(0.0, np.abs(np.diff(values, axis=0)).mean(1)), _measure_reach(values)
+    columns = values.T[is_alike] / apart[is_alike, None].astype(np.float32)
+    return np.append(0.0, np.abs(np.diff(columns)).mean(0)), _measure_reach(columns.T)
 
 
 def _measure_reach(values: Array, *, are_classes: bool = False) -> int:

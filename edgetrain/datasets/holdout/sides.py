@@ -81,10 +81,12 @@ class Sides:
         """
         if later is not None and hold_out.last and not later.any():
             later = None
+        if later is not None and not (isinstance(hold_out, ImportHoldOut) and len(self.known)):
+            return later
         if not isinstance(hold_out, ImportHoldOut):
-            if later is not None:
-                return later
             return hold_out.mark_tests(client, x if first_x is None else first_x, sources)
+        if sources is not None and not len(self.known):
+            return self.choose_sources(hold_out, client, sources, np.full(len(x), UNKNOWN), y)
         # New identifiers forget the other clients' rows, which must not influence this one's.
         if hold_out.is_apart:
             self._identifier = RowIdentifier(client)

@@ -13,8 +13,12 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option
+from edgetrain.inputs.tables.blocks import decode_cells
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.packed import Cells, PackedColumn
 from edgetrain.inputs.tables.table import Table
 
 #: A number for each row, which the rows of one person share.
@@ -26,6 +30,8 @@ WITHOUT_PERSON: Final = "Skipped rows without a person"
 NO_FRACTION: Final = re.compile(r"(?<=\d)[.,]0$")
 #: A run of digits, which is the group, or a run of letters. Punctuation is dropped.
 PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
+#: An odd number whose multiples spread evenly.
+MIXER: Final = np.uint64(0x9E3779B97F4A7C15)
 #: Most ids are letters and a number, which are read several times as fast.
 SIMPLE: Final = re.compile(r"([A-Za-z]*)[_-]?0*([1-9][0-9]*)")
 
@@ -65,10 +71,30 @@ def with_persons(table: Table, column: str) -> Table:
 
 def person_keys(table: Table, column: str) -> Persons:
     """Return a number for each row that depends only on its person's id, and so is the same in every file."""
-    cells, codes = distinct(table.columns[_place(table, column)])
+    cells, codes = _index_ids(table.columns[_place(table, column)])
     # The first eight bytes of an id's hash are its number, which may be negative.
     digests = (hashlib.sha256(person_id(read_cell_text(cell)).encode()).digest()[:8] for cell in cells)
     return np.frombuffer(b"".join(digests), "<i8")[codes]
+
+
+def _index_ids(cells: Cells) -> tuple[list[Cell], Array]:
+    """Return what `distinct` does, in any order. Each piece of a large file has most ids, so all are sorted at once."""
+    if not isinstance(cells, PackedColumn) or cells.indexed:
+        return distinct(cells)
+    parts = [*cells.read_parts()]
+    if not parts or any(part.dtype.kind != "S" for part in parts):
+        return distinct(cells)
+    texts = np.concatenate(parts)
+    words = texts.astype(f"S{-(-texts.itemsize // 8) * 8}").view(np.uint64).reshape(len(texts), -1)
+    # Integers sort several times as fast as texts, so each text is hashed, eight bytes at a time.
+    hashes = np.zeros(len(texts), np.uint64)
+    for word in words.T:
+        hashes = (hashes ^ word) * MIXER
+        hashes ^= hashes >> np.uint64(32)
+    different, codes = np.unique(hashes, return_inverse=True)
+    examples = np.empty(len(different), np.intp)
+    examples[codes] = np.arange(len(codes))
+    return decode_cells(texts[examples]).tolist(), codes
 
 
 def number_persons(tables: Sequence[Table], column: str | None) -> Persons:

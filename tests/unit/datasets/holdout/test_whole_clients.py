@@ -1,4 +1,4 @@
-"""Test sets of whole clients, their intervals, and the caveats about logs and lacking classes."""
+"""Test sets of whole clients, their intervals, and the caveats about lacking classes."""
 
 from dataclasses import replace
 
@@ -10,8 +10,7 @@ from scipy import stats
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.from_options import open_named_data
-from edgetrain.datasets.holdout.neighbours import Neighbours
-from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.holdout.neighbours import are_ordered
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
@@ -49,12 +48,12 @@ def store(federation=None, **given):
 
 
 @pytest.mark.parametrize("form", ["frames", "arrays", "csv", "npz"])
-def test_logs_get_a_caveat_unless_whole_clients_are_tested(form, tmp_path):
+def test_logs_are_tested_on_later_rows_or_on_whole_clients(form, tmp_path):
     for name, (x, y) in ARRAYS.items():
         LOGS[name].to_csv(tmp_path / f"{name}.csv", index=False)
         np.savez(tmp_path / f"{name}.npz", x=x, y=y)
     data = {"frames": LOGS, "arrays": ARRAYS}.get(form) or DataOptions(**{form: tmp_path})
-    assert "--test-clients 0.2" in store(data=data).caveats[0]
+    assert [one.num_examples for one in store(data=data).clients] == [300] * 4
     index = store(federation := memory_federation(), data=data, test_clients="b, St. Anna")
     assert [(one.client, one.num_examples) for one in index.clients] == [("a", 400), ("c", 400)]
     assert index.caveats == ()
@@ -69,7 +68,7 @@ def test_logs_get_a_caveat_unless_whole_clients_are_tested(form, tmp_path):
 
 @pytest.mark.parametrize("data", [LOGS["a"], ARRAYS["a"]])
 def test_a_log_is_recognised_before_it_is_divided(data):
-    assert "--client-column" in store(data=data, clients=20).caveats[0]
+    assert any("Neighbouring examples" in note for note in store(data=data, clients=20).notes)
     with pytest.raises(UsageError, match="needs real clients"):
         store(data=data, test_clients=0.2)
 
@@ -138,8 +137,7 @@ def test_a_sorted_table_is_no_log(key):
     x = NOISE + 2 * NOISE[:, :1]
     y = x.sum(1) if key == "number" else (x.sum(1) > 0).astype(int)
     order = np.argsort(x[:, 0] if key == "column" else y)
-    (neighbours := Neighbours(HoldOut())).add_examples(x[order], y[order])
-    assert neighbours.list_caveats() == []
+    assert not are_ordered(x[order], y[order])
 
 
 @pytest.mark.parametrize("count", [4, 6, 30])
@@ -184,5 +182,4 @@ def test_repeated_events_are_noticed_among_any_number_of_one_hot_inputs(categori
     if is_shuffled:
         draws.shuffle(events)
     x = np.hstack([np.eye(categories)[draws.integers(categories, size=1000)] for _ in range(2)])
-    (neighbours := Neighbours(HoldOut())).add_examples(x[events], draws.integers(2, size=1000)[events])
-    assert len(neighbours.list_caveats()) == (not is_shuffled)
+    assert are_ordered(x[events], draws.integers(2, size=1000)[events]) == (not is_shuffled)

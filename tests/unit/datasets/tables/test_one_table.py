@@ -117,16 +117,15 @@ def test_every_line_that_is_left_out_is_named(tmp_path):
     ]
 
 
-@pytest.mark.parametrize(
-    ("stride", "is_last", "warned"), [(1, False, True), (5, False, True), (20, False, False), (1, True, False)]
-)
-def test_overlapping_windows_get_a_warning_unless_the_last_ones_are_tested(tmp_path, stride, is_last, warned):
+@pytest.mark.parametrize(("stride", "is_last"), [(1, False), (5, False), (20, False), (1, True)])
+def test_overlapping_windows_are_tested_on_the_last_ones(tmp_path, stride, is_last):
     x = np.lib.stride_tricks.sliding_window_view(np.random.default_rng(0).random(600), 20)[::stride]
     np.savez(tmp_path / "a.npz", x=x, y=np.arange(len(x)) % 2, ids=np.arange(len(x)))
     source = NpzSource(edited(("no", "yes"), x=TensorSpec(name="x", shape=(20,))), tmp_path, HoldOut(last=is_last))
-    assert len([*source]) == 2
+    _, test = source
     assert source.notes[0] == "Skipped the array ids: a.npz"
-    assert any("--test-last" in caveat for caveat in source.caveats) == warned
+    assert np.allclose(test.x, x[-len(test.y) :]) == (test.sources is not None) == (stride < 20)
+    assert not source.caveats
 
 
 def test_whole_numbers_that_float32_would_round_are_refused(tmp_path):
