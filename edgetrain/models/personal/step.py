@@ -100,10 +100,10 @@ def make_personal_model(
             program.weigh_labels(*part)  # called only to raise `DataInvalid` for invalid examples
     # Whole sources may leave a client with few held-out examples or none, however many it has.
     has_sources = all_training.sources is not None and all_training.count_sources() < all_training.size
-    if not _has_several_sources(all_training, tested):
-        all_training = all_training.drop_sources()
-        tested = tested.drop_sources()
-    distinct_training, distinct_held_out, places = drop_copies(spec, all_training, tested)
+    parts = [all_training, tested]
+    if not _has_several_sources(*parts):
+        parts = [part.drop_sources() for part in parts]
+    distinct_training, distinct_held_out, places = drop_copies(spec, *parts)
     copies = all_training.size + tested.size - distinct_training.size - distinct_held_out.size
     # The shared model has seen none of this client's examples, so its training examples can test it, too.
     if not has_taken_part:
