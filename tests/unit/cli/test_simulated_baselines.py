@@ -141,6 +141,32 @@ def test_with_test_clients_each_clients_own_model_is_measured_on_them(simulate):
     assert found.pooled.metrics
 
 
+@pytest.mark.parametrize(("levels", "outcome"), [((1, 9), "unclear"), ((0.9, 0.95, 1, 1.05, 1.1, 1), "worse")])
+def test_many_rows_of_a_few_test_clients_do_not_show_that_federating_helps(simulate, levels, outcome):
+    """The run answers 1, and each own model 0 or 2. At the level 9, they are as good on average."""
+    names = [f"test{number}" for number in range(len(levels))]
+    of_clients = {f"client{number}": number % 2 * 2 for number in range(10)} | dict(zip(names, levels, strict=True))
+    data = {name: (RNG.random((200, 1)), RNG.normal(level, 0.01, (200, 1))) for name, level in of_clients.items()}
+    if outcome == "unclear":  # over the models alone, the loss would be clear
+        data["test1"] = tuple(part[:60] for part in data["test1"])
+    assert simulate(data=data, test_clients=names).baselines.alone.outcome == outcome
+
+
+def test_a_recipe_is_chosen_on_whole_sources(simulate, monkeypatch):
+    marked = []
+    monkeypatch.setattr(rows.SideRuns, "read_training_sources", lambda side: np.arange(count_training(side)) // 10)
+    monkeypatch.setattr(
+        rows.Rows, "_choose_recipe", lambda own, one, _: marked.append(own._mark_validation()) or one[0]
+    )
+    simulate()
+    held = marked[0][: len(marked[0]) // 10 * 10].reshape(-1, 10)
+    assert (np.ptp(held * 1, axis=1).any(), round(held.mean(), 1)) == (False, 0.2)
+
+
+def count_training(side):
+    return sum(member.num_examples for member in side.index.clients)
+
+
 def test_the_test_set_does_not_choose_the_pooled_model(simulate, monkeypatch):
     """The other recipe always answers 9, which suits only the test set."""
     other = rows.Recipe(None, ClientSettings(epochs=7), 1)

@@ -184,12 +184,15 @@ class Rows:
             row = self._compare_on_test_set(self._side.program, model)
         return row.model_copy(update={"outcome": "similar"}) if model is self._weights else row
 
-    def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
-        test = self._test_set
-        x, y = test
+    def _tally_test_set(self, program: Program, model: Tensors) -> list[Pair]:
+        x, y = self._test_set
         _, clients, owners = self._side.test_rows
         sourced = x, y | name_beside(None, find_sources(self._spec, len(x), y, clients, owners))
-        row = compare_tallies(self._spec, self._tally(program, model, self._weights, sourced, GROUPS))
+        return self._tally(program, model, self._weights, sourced, GROUPS)
+
+    def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
+        test = self._test_set
+        row = compare_tallies(self._spec, self._tally_test_set(program, model))
         # Tallies only approximate AUC and average precision, and have no room for some metrics.
         exact = {"metrics": metrics_on(program, model, *test), "federated": self._federation_row.metrics}
         return row.model_copy(update={**exact, "reason": None, "examples": self._federation_row.examples})
@@ -322,15 +325,22 @@ class Rows:
         return [tally_of(self._side.program, model, *select_rows(self._test_set, is_other))]
 
     def _measure_alone_on_test_clients(self) -> Baseline:
-        """Measure each client's own model on the whole test set. The margin is that over these models."""
+        """Measure each client's own model on the whole test set.
+
+        The margin is that over these models, or that over the test clients if it is larger.
+        """
         recipe = choose_alone(self._run, self._spec, self._rounds)
         test = self._test_set
-        of_run = tally_of(self._side.program, self._weights, *test)
-        pairs: list[Pair] = []
+        # [models, groups of test clients, 2, numbers]
+        tallies = []
         for member in self._sample(self._index.clients, MAX_ALONE):
             model = self._side.train(recipe, member.client, self._side.read(member))
-            pairs.append((tally_of(self._side.program, self._adapt(model, test), *test), of_run))
-        row = compare_tallies(self._spec, pairs)
+            tallies.append(self._tally_test_set(self._side.program, self._adapt(model, test)))
+        pairs, by_group = ([(own, of_run) for own, of_run in np.sum(tallies, axis)] for axis in (1, 0))
+        row = max(
+            (compare_tallies(self._spec, one) for one in (pairs, by_group)),
+            key=lambda one: inf if one.margin is None else one.margin,
+        )
         if row.reason is not None:
             return row
         if len(test[0]) < MIN_EXAMPLES:
