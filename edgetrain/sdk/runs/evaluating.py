@@ -88,10 +88,11 @@ def evaluate_versions(
         places = [where] * len(manifests)
         if len(manifests) > 1:
             # The second version is checked first, too, so that a refusal comes before any measurement.
-            check_evaluation(session.federation, second := _make_input(session, manifests[1], where))
-            if not parse_input(second).devices:
+            check_evaluation(session.federation, second_input := _make_input(session, manifests[1], where))
+            if not parse_input(second_input).devices:
                 places = [{**where, "compared_with": other.version} for other in reversed(manifests)]
-        return join_evaluations(*map(partial(_evaluate_in_run, session), manifests, places))
+        first, *others = map(partial(_evaluate_in_run, session), manifests, places)
+        return join_evaluations(first, next(iter(others), None))
     # Only measuring on this machine needs this module, so a measurement by a run does not import it.
     from edgetrain.sdk.models.trained_examples import TrainedExamples
 
