@@ -53,7 +53,8 @@ class Source(NamedTuple):
 def describe_table(path: str, client: str, label: str, *ignored: str) -> Source:
     """Return a table whose column `client` names each row's client."""
     options = {"client_column": client, "label_column": label} | ({"ignore_column": [*ignored]} if ignored else {})
-    return Source(path, options, "trees")
+    # A personal model is for a known client, so a part of each is tested.
+    return Source(path, {**options, "sources": "none"}, "trees")
 
 
 LEARNERS: Final = {

@@ -53,6 +53,10 @@ class PublicTable:
     dropped: tuple[Any, ...] = ()
     has_rare_classes: bool = False
 
+    def __post_init__(self) -> None:
+        # All models are compared on the same single rows.
+        object.__setattr__(self, "options", {**self.options, "sources": "none"})
+
 
 TABLES: Final = {
     "Titanic": PublicTable(

@@ -99,16 +99,15 @@ def test_notes_and_the_sentences_of_results_are_reworded():
     assert getattr(choose_reporter(True).note, MARK)
 
 
-def test_a_notebook_can_follow_the_verdict_on_a_series(tmp_path, monkeypatch):
+def test_a_notebook_can_follow_the_note_on_a_series(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     heat, wind = np.random.default_rng(0).normal(size=(2, 600)).cumsum(1)
     frame = pd.DataFrame({"meter": np.repeat([*"abc"], 200), "heat": heat, "wind": wind, "label": 2 * heat})
     notes = []
     given = {"data": frame, "client_column": "meter", "model": "trees", "rounds": 2, "baselines": False, "processes": 1}
-    first = edgetrain.simulate("load", say=notes.append, **given)
-    assert "(test_last=True)" in first.verdict.summary
+    edgetrain.simulate("load", say=notes.append, **given)
+    assert any("the last stretches of them are tested" in note and "sources=" in note for note in notes)
     assert [note for note in notes if "--" in note] == []
-    assert "test_last" not in edgetrain.simulate("load", test_last=True, progress=False, **given).verdict.summary
 
 
 def test_a_devices_prediction_names_only_the_keywords_that_it_takes():
