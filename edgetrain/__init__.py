@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.data.partitions import partition
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
-    from edgetrain.sdk.device.confirming import confirm_device
+    from edgetrain.sdk.device.confirming import confirm_device, forget_device_training
     from edgetrain.sdk.device.public import Device
     from edgetrain.sdk.models.converting import export
     from edgetrain.sdk.models.encoding import encode, encode_columns
@@ -80,6 +80,7 @@ __all__ = [
     "errors",
     "evaluate",
     "export",
+    "forget_device_training",
     "from_flower",
     "generate_scene",
     "get_task",
@@ -116,6 +117,7 @@ _MODULES: Final = {
     "Site": "sdk.sites.owner",
     "new_site": "sdk.sites.owner",
     "confirm_device": "sdk.device.confirming",
+    "forget_device_training": "sdk.device.confirming",
     "open_site": "sdk.sites.owner",
     "Result": "sdk.runs.results",
     "DataOptions": "datasets.options",

@@ -31,7 +31,7 @@ SECTIONS: Final = {
     "sdk.sites.public.Sites sdk.schedules.public.Schedules "
     "sdk.users.public.Users sdk.feedback.public.Feedback sdk.feedback.public.CorrectedImage sdk.cloud.web.Web",
     "A data owner's site": "new_site open_site Site",
-    "A device": "Device confirm_device",
+    "A device": "Device confirm_device forget_device_training",
     "Detection": "LocalDetector draw generate_scene",
     "Tasks and data": "Task get_task new_task update_task from_flower Examples TensorSpec ClientSettings "
     "PhotographDetection LargePhotographDetection Dinov2Detection Linear Trees "

@@ -59,6 +59,8 @@ MetricName = Annotated[str, AfterValidator(_check_metric_name)]
 SAMPLE_WEIGHT: Final = "sample_weight"
 #: Name of the keys of the examples' sources, in stored data and beside the labels of a test set.
 SOURCES: Final = "sources"
+#: The value of `--sources` and of a policy's `person_column` with which no sources are looked for.
+NO_SOURCES: Final = "none"
 #: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`),
 #: and the labels' column.
 TABLE_COLUMNS: Final = "table_columns"

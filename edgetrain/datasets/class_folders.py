@@ -108,8 +108,8 @@ class ClassFolders(RecordingSource):
         for file in layout.files:
             self._by_client[file.client].append(file)
         # Whether the data have their own test split.
-        self._has_test = any(file.split is Split.TEST for file in layout.files)
-        if self._has_test and options.has_share and options.hold_out.share:
+        self.has_own_test = any(file.split is Split.TEST for file in layout.files)
+        if self.has_own_test and options.has_share and options.hold_out.share:
             raise own_test_set()
         self._hold_out = replace(options.hold_out, clients=len(self._by_client))
 
@@ -159,7 +159,7 @@ class ClassFolders(RecordingSource):
 
         The result is empty if the data have their own test split, so that no client is chosen.
         """
-        if self._has_test:
+        if self.has_own_test:
             return {}
         return {client: {*self._number_classes(files).tolist()} for client, files in self._by_client.items()}
 

@@ -33,6 +33,7 @@ def make_parts(
     files: Array | None = None,
     sources: Sources | None = None,
     later: npt.NDArray[np.bool_] | None = None,
+    lines: Array | None = None,
 ) -> Iterator[ClientPart]:
     """Check a client's examples, and yield its training and its test part, unless the other has all examples.
 
@@ -47,6 +48,7 @@ def make_parts(
         files: The path of each example's file.
         sources: Each example's source, whose examples stay on one side. By default these are the persons.
         later: Which examples are the last stretches of ordered data, if these are to be tested.
+        lines: Each example's line in its file.
 
     Raises:
         DataFileInvalid: the examples do not fit the task.
@@ -70,6 +72,7 @@ def make_parts(
                 persons=take_rows(persons, rows),
                 files=take_rows(files, rows),
                 sources=take_rows(sources, rows),
+                lines=take_rows(lines, rows),
             )
 
 

@@ -12,21 +12,24 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import Words, worded
 from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, SOURCES, TABLE_COLUMNS, X_RANGE, TaskSpec
-from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Columns
-from edgetrain.models.runtime.own_data import Inputs
+from edgetrain.models.runtime.own_data import Inputs, OwnData
 from edgetrain.notes import has_code
 from edgetrain.tasks.base import Examples, Task
+from edgetrain.tasks.example_identity import Mask
+
+
+class NothingToTrain(DataFileInvalid):
+    """The files have no example, or all are held out."""
 
 
 @dataclass(frozen=True)
@@ -49,6 +52,12 @@ class ClientExamples:
         test_files: The same for the test set.
         counts: What the reader used and left out. They are unknown after a trainer's `read`.
         sources: Each training example's source, if they have any.
+        id_column: The column whose ids are the sources.
+        lines: For tables: each training example's line in its file, or an array with the lines of each window.
+        test_lines: The same for the test set.
+        is_from_arrays: Whether the files are arrays, whose examples no task encodes in another way.
+        has_own_test: Whether the files bring their own test set.
+        tests_latest: Whether the reader has chosen by itself to test the latest examples.
     """
 
     x: Inputs
@@ -63,6 +72,12 @@ class ClientExamples:
     test_files: Array | None = None
     counts: SourceCounts | None = None
     sources: Array | None = None
+    id_column: str | None = None
+    lines: Array | None = None
+    test_lines: Array | None = None
+    is_from_arrays: bool = False
+    has_own_test: bool = False
+    tests_latest: bool = False
 
     @property
     def y_with_sources(self) -> dict[str, Array]:
@@ -79,25 +94,53 @@ class ClientExamples:
         """Return the number of people in the test set."""
         return len(self.test_x if self.test_persons is None else np.unique(self.test_persons))
 
-    def split_off_test(self, held: npt.NDArray[np.bool_]) -> "ClientExamples":
+    @property
+    def _test_members(self) -> Array | None:
+        """Return a number for each test example that those of one person share, as far as anything says so.
+
+        A found id or clip may be a person's. A stretch of time is not.
+        """
+        are_people = self.id_column is not None or (
+            self.lines is None and not self.is_from_arrays and not self.tests_latest
+        )
+        return self.test_y[SOURCES] if are_people and SOURCES in self.test_y else self.test_persons
+
+    @property
+    def test_group(self) -> int:
+        """Return the size of the test set as a policy's `min_group` counts it."""
+        members = self._test_members
+        return self.test_people if members is None else min(self.test_people, len(np.unique(members)))
+
+    def split_off_test(self, held: Mask) -> "ClientExamples":
         """Return a copy whose test set is the training examples that the mask `held` marks."""
-        y = {name: values[~held] for name, values in self.y.items()}
-        test_y = {name: values[held] for name, values in self.y.items()}
-        if self.sources is not None:
-            test_y[SOURCES] = self.sources[held]
-        persons = take_rows(self.persons, ~held)
-        test_persons = take_rows(self.persons, held)
+        none = np.zeros(len(self.test_x), np.bool_)
+        return self.redivide(np.concatenate([~held, none]), np.concatenate([held, none]))
+
+    def redivide(self, trains: Mask, tests: Mask) -> "ClientExamples":
+        """Return the examples with other sides. The masks cover the training examples, and then the test examples."""
+        count = len(self.x)
+        if trains[:count].all() and tests[count:].all():
+            return self
+
+        def choose(rows: Mask, training: Any, test: Any) -> Any:
+            return None if training is None else _join_rows(training, rows[:count], test, rows[count:])
+
+        # A test set of the files' own may lack weights.
+        test_y = {SAMPLE_WEIGHT: np.ones((len(self.test_x), *self.y.get(SAMPLE_WEIGHT, trains).shape[1:]), np.float32)}
+        test_y |= self.test_y
         return replace(
             self,
-            x=self.x[~held],
-            y=y,
-            test_x=self.x[held],
-            test_y=test_y,
-            persons=persons,
-            test_persons=test_persons,
-            files=take_rows(self.files, ~held),
-            test_files=take_rows(self.files, held),
-            sources=take_rows(self.sources, ~held),
+            x=choose(trains, self.x, self.test_x),
+            y={name: choose(trains, values, test_y.get(name)) for name, values in self.y.items()},
+            test_x=choose(tests, self.x, self.test_x),
+            test_y={name: choose(tests, values, test_y.get(name)) for name, values in self.y_with_sources.items()},
+            persons=choose(trains, self.persons, self.test_persons),
+            test_persons=choose(tests, self.persons, self.test_persons),
+            files=choose(trains, self.files, self.test_files),
+            test_files=choose(tests, self.files, self.test_files),
+            sources=choose(trains, self.sources, test_y.get(SOURCES)),
+            lines=choose(trains, self.lines, self.test_lines),
+            test_lines=choose(tests, self.lines, self.test_lines),
         )
 
     def keep_recent_tests(self, count: int, min_people: int) -> "ClientExamples":
@@ -118,14 +161,23 @@ class ClientExamples:
             )
         ages = {file: (file.stat().st_mtime_ns, file.name) for file in set(files)}
         newest = np.array(sorted(range(len(files)), key=lambda row: ages[files[row]]), np.int64)[::-1]
-        if self.test_persons is not None:
+        if (members := self._test_members) is not None:
             # The position of each person's newest example shows how many examples it takes to include that person.
-            firsts = np.sort(np.unique(self.test_persons[newest], return_index=True)[1])
+            firsts = np.sort(np.unique(members[newest], return_index=True)[1])
             count = max([count, *(firsts[:min_people] + 1)])
-        rows = np.sort(newest[:count])
-        test_y = {name: y[rows] for name, y in self.test_y.items()}
-        persons = take_rows(self.test_persons, rows)
-        return replace(self, test_x=self.test_x[rows], test_y=test_y, test_persons=persons, test_files=files[rows])
+        tests = np.isin(np.arange(len(self.x) + len(files)), len(self.x) + newest[:count])
+        return self.redivide(np.arange(len(tests)) < len(self.x), tests)
+
+
+def _join_rows(first: Any, first_rows: Mask, second: Any, second_rows: Mask) -> Any:
+    """Return some rows of two arrays, or of two parts of a trainer's own data. A whole array is not copied."""
+    if not second_rows.any():
+        return first if first_rows.all() else first[first_rows]
+    if not first_rows.any():
+        return second[second_rows]
+    if isinstance(first, OwnData):
+        return replace(first, numbers=np.concatenate([first[first_rows].numbers, second[second_rows].numbers]))
+    return np.concatenate([first[first_rows], second[second_rows]])
 
 
 @contextmanager
@@ -161,7 +213,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         if "train" not in parts or not len(parts["train"].y):
             if any(has_code(note, "other_classes") for note in notes):
                 notes.append(f"The classes of task {spec.task} are {listed(spec.labels)}")
-            raise DataFileInvalid(
+            raise NothingToTrain(
                 ". ".join([f"{folder.path} has no examples to train on: expected at least one", *notes])
             )
         training = parts["train"]
@@ -192,6 +244,12 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         None if test is None else test.files,
         source.count_omissions() or SourceCounts(used=len(x) + len(test_x)),
         training.sources,
+        folder.options.tables.person_column or source.id_column,
+        training.lines,
+        None if test is None else test.lines,
+        is_from_arrays=source.kind == "npz",
+        has_own_test=source.has_own_test,
+        tests_latest=source.tests_latest,
     )
 
 

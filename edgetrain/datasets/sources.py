@@ -78,6 +78,7 @@ class ClientPart:
         persons: A number for each example that those of one person share, if the owner names the persons.
         files: The path of each example's file, at least if they were read for an owner.
         sources: A key for each example that those of one source share, such as a patient's visits or a clip's frames.
+        lines: For an owner's tables: each example's line in its file, or an array with the lines of each window.
     """
 
     client: str
@@ -90,6 +91,7 @@ class ClientPart:
     persons: npt.NDArray[np.int64] | None = None
     files: npt.NDArray[Any] | None = None
     sources: npt.NDArray[np.int64] | None = None
+    lines: npt.NDArray[Any] | None = None
 
     @property
     def split(self) -> str:
@@ -114,6 +116,12 @@ class ClientSource(ABC):
     caveats: Sequence[str] = ()
     #: Names of an example's numbers, if a table has them. Known once the parts were read.
     columns: tuple[str, ...] = ()
+    #: The column whose ids are the examples' sources. Known once the parts were read.
+    id_column: str | None = None
+    #: Whether the files' own splits define the test set. Known once the parts were read.
+    has_own_test: bool = False
+    #: Whether the latest examples are tested although no option says so. Known once the parts were read.
+    tests_latest: bool = False
     #: The columns of the task's previous data: published models expect the numbers in this order.
     earlier_columns: tuple[str, ...] = ()
     #: The sides that examples had in the task's earlier data, and that they keep.
@@ -151,6 +159,10 @@ class ClientSource(ABC):
     def count_omissions(self) -> SourceCounts | None:
         """Return what was used and left out when the parts were last read; None if the reader leaves out no example."""
         return self._counts
+
+    def list_columns(self) -> Sequence[str]:
+        """Return the names of the columns or arrays that might have the examples' ids."""
+        return ()
 
     def hold_out_clients(self, choice: ClientChoice) -> None:
         """Make whole clients the test set of `read_parts`. The source itself must hold out nothing.

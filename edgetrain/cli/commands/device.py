@@ -97,6 +97,21 @@ def confirm(
         console.result(f"The device may train task {without_limit} without a limit, until you give it one again.")
 
 
+@group.command("forget-training")
+def forget_training(
+    task: Annotated[str, typer.Argument(metavar="TASK", help="The task whose examples count as new.")],
+    *,
+    folder: Folder = None,
+) -> None:
+    """Start afresh with a whole test set.
+    Figures are then too good for every model that has trained here before, or that continues one.
+    """
+    from edgetrain.sdk.device.confirming import forget_device_training
+
+    forget_device_training(task, folder=folder)
+    console.result(f"All examples of task {task} count as new.")
+
+
 @group.command()
 def train(
     *,

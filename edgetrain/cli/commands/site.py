@@ -203,6 +203,21 @@ def confirm(
     console.result("The site counts its privacy budget from there.")
 
 
+@group.command("forget-training")
+def forget_training(
+    task: Annotated[str, typer.Argument(metavar="TASK", help="The task whose examples count as new.")],
+    *,
+    policy: Policy = POLICY,
+    site_stack: SiteStackOption = None,
+    data_dir: Path | None,
+) -> None:
+    """Start afresh with a whole test set.
+    Figures are then too good for every model that has trained here before, or that continues one.
+    """
+    _site(policy, data_dir, site_stack).forget_training(task)
+    console.result(f"All examples of task {task} count as new. Ask the operator to continue no earlier version.")
+
+
 @group.command()
 def pause(*, policy: Policy = POLICY, site_stack: SiteStackOption = None, data_dir: Path | None) -> None:
     """Refuse all work from now on, also work in progress."""

@@ -2,7 +2,7 @@
 
 All files below one folder are the data of one client, and they never leave the device. `starting.py` opens a
 `DataFolder`, and `Trainer` (`training.py`) asks it for the examples in each round. Whether a test set is held out
-depends on the run, so the files are read *undivided*, without holding any out, and are split for each ticket.
+depends on the run, so the files are read *undivided*, and a second time as at a site if a run needs one.
 
 - The *owner* runs the device. The *settings* (`SiteData`, as at a site) are the part of the owner's policy that says
   how to read the files, and which share of the examples is for testing.
@@ -12,33 +12,42 @@ depends on the run, so the files are read *undivided*, without holding any out, 
 - *People* are counted in place of examples if several examples belong to one person or come from one file.
 """
 
+import math
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-import numpy as np
-
 from edgetrain import limits
-from edgetrain.clients.shared.data import format_as_setting, open_owner_folder, read_by_trainer, read_opened_examples
+from edgetrain.clients.device.unrecorded import divide_by_inputs
+from edgetrain.clients.shared.data import (
+    choose_division,
+    format_as_setting,
+    name_test_unit,
+    number_items,
+    open_owner_folder,
+    read_by_trainer,
+    read_opened_examples,
+)
+from edgetrain.clients.shared.kept_sides import Divided, KeptSides
 from edgetrain.clients.shared.results import check_nothing_removed, hash_versions, list_versions
 from edgetrain.common.cores import limited_to
 from edgetrain.common.memory import usable_memory
 from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
+from edgetrain.contracts.sites.divisions import Division
 from edgetrain.datasets.decoded import Decoded
-from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut, own_test_set
-from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task
+from edgetrain.datasets.holdout.train_test_split import own_test_set
+from edgetrain.datasets.one_client import ClientExamples, NothingToTrain, for_the_owner, make_reader_task
 from edgetrain.datasets.opening import Folder, load_source_module
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import list_readers
-from edgetrain.inputs.tables.columns import Columns
-from edgetrain.models.runtime.own_data import OwnData
+from edgetrain.models.runtime.own_data import Inputs, OwnData
 from edgetrain.models.runtime.programs import Program
-from edgetrain.tasks.base import columns_of
+from edgetrain.notes import has_code
 
 # The name of the one client to which the readers assign all examples.
 OWNER: Final = "device"
@@ -56,18 +65,29 @@ def as_in_a_policy(name: str, value: str) -> str:
     return f"{format_as_setting(name, value)} (in a --policy)"
 
 
+def _open_divided(path: Path, settings: SiteData, sources: str | None = None, decoded: Decoded | None = None) -> Folder:
+    """Open a device's data. `decoded` is a cache of the images that an earlier reading has decoded."""
+    folder = open_owner_folder(path, settings, OWNER, sources)
+    # `validates=False` keeps a detector's reader from drawing validation images.
+    folder.options = replace(folder.options, validates=False, decoded=decoded)
+    return folder
+
+
 def open_undivided(path: Path, settings: SiteData, decoded: Decoded | None = None) -> Folder:
     """Open a device's data without holding out any examples, because that depends on the run.
 
-    A test set that the folder itself has, such as a subfolder `test`, is still read as one. `decoded` is a cache of the
-    images that an earlier reading has decoded.
+    A test set that the folder itself has, such as a subfolder `test`, is still read as one.
     """
-    folder = open_owner_folder(path, settings, OWNER)
-    hold_out = HoldOut(0, last=settings.test_last)  # `last` sorts rows by their time
-    # `has_share=False` withdraws the owner's choice of a share, and `validates=False` keeps a detector's reader from
-    # drawing validation images.
-    folder.options = replace(folder.options, hold_out=hold_out, has_share=False, validates=False, decoded=decoded)
-    return folder
+    return _open_divided(path, settings.model_copy(update={"test_share": 0.0}), None, decoded)
+
+
+def _has_drawn(read: ClientExamples) -> bool:
+    """Return whether some of the items of a trainer's `read` were held out by their numbers."""
+    return isinstance(read.x, OwnData) and read.x.numbers is not None
+
+
+def _all_items(x: Inputs) -> Inputs:
+    return replace(x, numbers=None) if isinstance(x, OwnData) else x
 
 
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
@@ -133,8 +153,10 @@ class DataFolder:
         self._decoded = Decoded()
         # The cached undivided examples, with the task for which they were read.
         self._read: tuple[TaskSpec, ClientExamples] | None = None
-        # The cached examples with a test set, which only `_divide_recordings` reads.
-        self._divided: ClientExamples | None = None
+        # The cached examples with a test set, or the reason why there is none, after their division.
+        self._divided: tuple[Division, ClientExamples | str] | None = None
+        # The last result of `divide`, after the drawn examples and the arguments that it is for.
+        self._kept: tuple[ClientExamples, object, Divided] | None = None
         self._may_be_own = may_be_own
         # Whether a trainer's own `read` has succeeded on these files.
         self._is_own = False
@@ -176,8 +198,49 @@ class DataFolder:
         except (DataFileInvalid, OSError) as error:  # a file may be deleted meanwhile
             self._say(f"{error}; training continues with the previous data")
 
-    def read_with_trainer(self, program: Program, client: str, least_tests: int | None = None) -> ClientExamples:
-        """Return the examples that an allowed trainer's own `read` finds now. For `least_tests` see `examples`.
+    def divide(
+        self,
+        spec: TaskSpec,
+        sides: KeptSides,
+        least_tests: int | None,
+        *,
+        is_private: bool = False,
+        trainer: tuple[Program, str] | None = None,
+        before: float = math.inf,
+    ) -> Divided:
+        """Return the `examples` with the sides that they have to keep.
+
+        `trainer` has the program and the device's name, if the program reads the files itself. For `before`, see
+        `KeptSides.divide`. Raises as `examples` and `_read_with_trainer` do.
+        """
+        division = choose_division(self._path, spec, self._settings, is_private=is_private)
+        if trainer is None:
+            drawn = self.examples(spec, least_tests, division)
+            read = self._read_as
+        else:
+            own = self._read_with_trainer(*trainer)
+            drawn = (
+                self._for_run(replace(own, x=_all_items(own.x), test_x=own.x[:0]), own, least_tests)
+                if _has_drawn(own)
+                else own
+            )
+            division = division.model_copy(update={"numbering": number_items(self._path, own)})
+
+            def read(_: Division) -> ClientExamples:
+                return own
+
+        if not len(drawn.test_x):
+            division = division.without_tests()
+        wanted = (sides, division, least_tests, before)
+        if self._kept is None or self._kept[0] is not drawn or self._kept[1] != wanted or sides.has_changed():
+            self._kept = None
+            self._kept = drawn, wanted, sides.divide(drawn, division, read, least_tests or 0, before)
+        divided = self._kept[2]
+        self._tell(divided.examples.notes[len(drawn.notes) :])
+        return divided
+
+    def _read_with_trainer(self, program: Program, client: str) -> ClientExamples:
+        """Return the examples that an allowed trainer's own `read` finds now.
 
         Raises:
             DataFileInvalid: `read` fails and has never succeeded, or a setting cannot be applied.
@@ -196,93 +259,80 @@ class DataFolder:
         self._is_own = True
         # With `counts_own_data`, the number of examples is known only from the trainer's results.
         if not program.spec.counts_own_data:
-            self._count = len(read.x)
-        # `OwnData` refers to the object that the trainer's `read` returns. Its `numbers` are the positions of the
-        # training items if the others were held out by position. That split is undone below, and made anew for the run.
-        if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
-            return read
-        whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run
-        self._count = len(whole)
-        return self._for_run(replace(read, x=whole, test_x=whole[:0]), least_tests)
+            self._count = len(_all_items(read.x))
+        return read
 
-    def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
-        """Return the examples in the format of the task's training program.
+    def examples(
+        self, spec: TaskSpec, least_tests: int | None = None, division: Division | None = None
+    ) -> ClientExamples:
+        """Return the examples in the format of the task's training program, divided as if none had trained yet.
 
         `least_tests` is the smallest test set that the run may use, or None if the run needs none. If it needs one and
-        the folder has none of its own, the owner's share is held out, but only if that gives at least this many.
+        the folder has none of its own, the owner's share is held out as at a site, but only if that gives this many.
 
         Raises:
             DataFileInvalid: a file belongs to another task.
+            TicketDeclined: the files have to be read again, and one of them is invalid.
         """
         # The files are read only if there are no cached examples for this task.
-        read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
-        # The baseline kinds are arrays, images and tables. The others, such as logs and sound, are cut from recordings.
-        if least_tests is not None and not len(read.test_x) and not find_kind(spec).is_baseline:
-            return self._divide_recordings(read, spec, least_tests)
-        return self._for_run(
-            read, least_tests, columns_of(make_reader_task(spec)), as_floats=spec.kind == "classification"
+        whole = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
+        if least_tests is None or not self._settings.test_share:
+            return self._for_run(whole, whole, least_tests)
+        division = division or choose_division(self._path, spec, self._settings, is_private=False)
+        if self._divided is None or self._divided[0] != division:
+            self._check_unchanged()
+            self._divided = None
+            self._divided = division, self._hold_out(division)
+        divided = self._divided[1]
+        if isinstance(divided, str):
+            self._tell([f"{NO_METRICS}, because no test set can be held out: {divided}"])
+            return whole
+        return self._for_run(whole, divided, least_tests)
+
+    def _hold_out(self, division: Division) -> ClientExamples | str:
+        """Read the files a second time, now with a test set. Return the reason if all examples would be in it."""
+        try:
+            with limited_to(self._cores):
+                folder = _open_divided(self._path, self._settings, division.sources, self._decoded)
+                return read_opened_examples(folder, division.spec, self._settings, self._words)
+        except NothingToTrain as error:
+            return str(error)
+
+    def _for_run(self, whole: ClientExamples, divided: ClientExamples, least_tests: int | None) -> ClientExamples:
+        """Return the `divided` examples if the run needs a test set and theirs is large enough, or else the `whole`."""
+        if least_tests is None and len(whole.test_x):
+            self._tell([f"Test examples, which are used only if metrics are sent: {len(whole.test_x):,}"])
+        # An owner who has set `test_share` to 0 wants no test set, and gets no note.
+        if least_tests is None or divided is whole:
+            return whole
+        if divided.test_group >= least_tests or len(whole.test_x):
+            self._tell(note for note in divided.notes if has_code(note, "sources"))
+            return divided
+        unit = name_test_unit(self._settings, divided)
+        self._tell(
+            [f"{NO_METRICS}: the test set would have {divided.test_group:,} {unit}, and it needs {least_tests:,}"]
         )
-
-    def _divide_recordings(self, whole: ClientExamples, spec: TaskSpec, least_tests: int) -> ClientExamples:
-        """Hold out a test set from examples that are cut from recordings. Return `whole` if it would be too small.
-
-        `whole` has the undivided examples. The files are read a second time, now with the owner's share, because only
-        the reader of this kind of input knows which examples overlap or are copies.
-        """
-        if self._divided is None:
-            folder = open_owner_folder(self._path, self._settings, OWNER)
-            try:
-                with limited_to(self._cores):
-                    self._divided = read_opened_examples(folder, spec, self._settings, self._words)
-            except DataFileInvalid as error:  # all are held out, or a file has become invalid
-                self._tell([f"{NO_METRICS}, because no test set can be held out: {error}"])
-                return whole
-        if self._divided.test_people >= least_tests:
-            return self._divided
-        if self._settings.test_share:
-            self._tell(
-                [f"{NO_METRICS}: the test set would have {self._divided.test_people:,}, and it needs {least_tests:,}"]
-            )
         return whole
 
-    def _for_run(
-        self, read: ClientExamples, least_tests: int | None, columns: Columns | None = None, *, as_floats: bool = False
-    ) -> ClientExamples:
-        """Hold out a test set if the run needs one, and if it would have at least `least_tests` examples or people.
-
-        Otherwise all examples are trained on. A test set that `read` has already is kept. An example's content decides
-        whether it is held out, so new files move no earlier example; with the setting `test_last`, the last ones are
-        held out.
-
-        `columns` is the task's encoding of a table, if it has one. With `as_floats`, images in bytes are converted
-        first, so that the choice is the same as for those images in float32.
-        """
-        if least_tests is None or len(read.test_x):
-            # `unused` is the number of test examples if the run needs none, and otherwise False.
-            unused = least_tests is None and len(read.test_x)
-            self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
-            return read
-        hold_out = StableHoldOut(self._settings.test_share, last=self._settings.test_last)
-        if as_floats and isinstance(read.x, np.ndarray) and read.x.dtype == np.uint8:
-            held = hold_out.mark_by_content(
-                OWNER, len(read.x), (image.astype(np.float32).tobytes() for image in read.x)
+    def _read_as(self, division: Division) -> ClientExamples:
+        """Return the examples under an earlier division."""
+        spec = division.spec
+        settings = division.settings
+        if division.is_assumed and find_kind(spec).is_baseline:
+            return divide_by_inputs(self._read_as(division.without_tests()), division)
+        cached = None if self._read is None else Division(spec=self._read[0], settings=self._settings).encoding
+        if self._read is not None and cached == division.encoding and not settings.test_share:
+            return self._read[1]
+        self._check_unchanged()
+        with limited_to(self._cores):
+            return read_opened_examples(
+                _open_divided(self._path, settings, division.sources), spec, settings, self._words
             )
-        else:
-            # Inputs that a later version of the task has added are left out, so that the same rows stay held out.
-            x = columns.drop_added(read.x) if columns and isinstance(read.x, np.ndarray) else read.x
-            held = hold_out.mark_tests(OWNER, x, read.persons)
-        # `held` has one boolean for each example, which is True for a test example.
-        if not held.all() and (divided := read.split_off_test(held)).test_people >= least_tests:
-            return divided
-        why = (
-            "none would be left to train on"
-            if held.all()
-            else f"it needs {least_tests:,}{'' if read.persons is None else ' people'}"
-        )
-        few = f"the test set would have {held.sum():,} of {len(held):,}, and {why}"
-        # An owner who has set `test_share` to 0 wants no test set, and gets no note.
-        self._tell([f"{NO_METRICS}: {few}"] if self._settings.test_share else [])
-        return read
+
+    def _check_unchanged(self) -> None:
+        """Decline the work if the files are invalid at present. Training on all examples would use up the test set."""
+        if self._listed != self._versions:
+            raise TicketDeclined(f"a file in {self._path} is invalid, so no test set can be held out: correct it")
 
     def _open(self, spec: TaskSpec | None) -> None:
         """Open the folder. With a task's `spec` the examples are read; without one they are only counted."""
@@ -301,7 +351,6 @@ class DataFolder:
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
         """Read the examples for a task, check them, and keep them for later rounds."""
         self._check_room(folder, spec)
-        self._divided = None
         self._decoded.begin_reading()
         read = read_opened_examples(folder, spec, self._settings, self._words)
         self._decoded.forget_unused()
@@ -317,9 +366,14 @@ class DataFolder:
                 f"task {spec.task} does not name the columns of the tables in {self._path}: "
                 "expected arrays, or a task with columns"
             )
+        # The test set is read at once, too, so that both are of the same files if one becomes invalid later.
+        division = self._divided[0] if self._divided and self._divided[0].spec == spec else None
+        self._kept = None
+        self._divided = division and (division, self._hold_out(division))
         self._read = (spec, read)
         self._count = len(read.x)
-        self._tell(read.notes)
+        # Without a test set, nothing was done about sources.
+        self._tell(note for note in read.notes if not has_code(note, "sources"))
         return read
 
     def _check_room(self, folder: Folder, spec: TaskSpec) -> None:

@@ -6,8 +6,7 @@ The choice between the shared and a personal model is fair only on examples that
 `Personaliser` is in `personalising.py`. The *shared* model is the version that was rolled out, and a *personal* model
 is trained on the device for its owner only. `data` is the owner's folder of labelled examples, and `spec` is the
 version's `task.json`. A version's `manifest` lists its files, and its `lineage` records how it was made.
-`TrainedExamples` is the device's record of the examples that it has used in rounds, with the time of each one's first
-round.
+`sides` has the device's record of the examples that it has used in rounds, with the time of each one's first round.
 """
 
 from collections.abc import Mapping
@@ -17,9 +16,10 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.trained_examples import TrainedExamples
+from edgetrain.clients.device.trained_examples import parse_time
+from edgetrain.clients.shared.kept_sides import KeptSides
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import SAMPLE_WEIGHT, FileEntry, Manifest, TaskSpec
+from edgetrain.contracts import FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.learners import SOLVED_LAYER, LearnerSpec
 from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.models.inference.predictor import Predictor
@@ -93,31 +93,18 @@ def count_changes(before: Keys, now: Keys) -> int:
     return max(len(before), len(now)) - int(np.minimum(counts_before, counts_now).sum())
 
 
-def divide_examples(data: DataFolder, spec: TaskSpec, trained: TrainedExamples, manifest: Manifest) -> DividedExamples:
+def divide_examples(data: DataFolder, spec: TaskSpec, sides: KeptSides, manifest: Manifest) -> DividedExamples:
     """Divide the folder's examples so that the version has not trained on any held-out one.
 
     If it has trained on none of them, only the folder's own test set is held out.
     Otherwise the test set is the one that a round with metrics holds out, less the examples that were trained on.
     """
-    whole = data.examples(spec)
-    as_new = DividedExamples(
-        (as_array(whole.x), whole.y_with_sources), (as_array(whole.test_x), whole.test_y), has_taken_part=False
+    read = data.examples(spec)
+    has_taken_part = False
+    if sides.may_have_trained():
+        divided = data.divide(spec, sides, least_tests=1, before=parse_time(manifest.created_at))
+        has_taken_part = divided.has_trained
+        read = divided.examples if has_taken_part else read
+    return DividedExamples(
+        (as_array(read.x), read.y_with_sources), (as_array(read.test_x), read.test_y), has_taken_part
     )
-    if not trained.may_have_trained(manifest):
-        return as_new
-    # With `least_tests`, a folder without its own test set holds out a part of its examples, as in a round.
-    read = data.examples(spec, least_tests=1)
-    x = as_array(read.x)
-    test_x = as_array(read.test_x)
-    is_seen = trained.find_seen(test_x, manifest)
-    # The device has had rounds, but all of them are recorded, and none used an example that is in the folder now.
-    if not (trained.has_unknown_past or is_seen.any() or trained.find_seen(x, manifest).any()):
-        return as_new
-    y = read.y_with_sources
-    if is_seen.any():  # a round without metrics holds nothing out, so it may have trained on these test examples
-        # They join the training examples. If those have weights and the test set has none, each gets the weight 1.
-        moved = {SAMPLE_WEIGHT: np.ones((len(test_x), *spec.steps), np.float32), **read.test_y}
-        x = np.concatenate([x, test_x[is_seen]])
-        y = {name: np.concatenate([values, moved[name][is_seen]]) for name, values in y.items()}
-    test_y = {name: values[~is_seen] for name, values in read.test_y.items()}
-    return DividedExamples((x, y), (test_x[~is_seen], test_y), has_taken_part=True)

@@ -41,7 +41,7 @@ from edgetrain.clients.device.models import Models, Running
 from edgetrain.clients.device.own_model import can_take_weights
 from edgetrain.clients.device.personal_store import FAILURES, PersonalStore
 from edgetrain.clients.device.threads import describe_error
-from edgetrain.clients.device.trained_examples import TrainedExamples, is_in_round
+from edgetrain.clients.device.trained_examples import is_in_round, open_sides
 from edgetrain.clients.shared.results import hash_versions, list_versions
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.pieces import sha256_of_file
@@ -254,7 +254,7 @@ class Personaliser:
         program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
         body = b"" if program is None else self._store.read_file(release, program)
         # The comparison is fair only if the held-out examples exclude those on which the device has trained in rounds.
-        divided = personal_inputs.divide_examples(data, spec, TrainedExamples(self._training, self._disk), manifest)
+        divided = personal_inputs.divide_examples(data, spec, open_sides(self._training), manifest)
         loaded = load_built(body, spec)
         loaded.use_threads(usable_cores())
         # Frozen layers, such as a pretrained backbone, take most of the time. So the work can also pause whenever they

@@ -39,7 +39,7 @@ from edgetrain.clients.device.ledger import DeviceLedger, usable
 from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.terms import Terms
-from edgetrain.clients.device.trained_examples import TrainedExamples, mark_round
+from edgetrain.clients.device.trained_examples import mark_round, note_unrecorded, open_sides, parse_time
 from edgetrain.clients.shared import layout, rules
 from edgetrain.clients.shared.handing_over import (
     describe_work,
@@ -83,7 +83,6 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.features import find_reason_to_decline
-from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Load
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.models.runtime.updates import Tensors
@@ -179,7 +178,7 @@ class Trainer:
         # A personal model is one that the device has adapted to its own data. This only asks whether the device uses
         # such models, so the store's messages are dropped.
         self._personal = PersonalStore(folder / "tasks" / terms.task, Disk(), lambda _: None)
-        self._trained = TrainedExamples(self._folder, Disk())
+        self._sides = open_sides(self._folder)
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
         # The shared code asks for files by their hash: `delivery` for those that a trainer names, and the first
@@ -359,15 +358,21 @@ class Trainer:
         least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
         if least_tests is None and self._personal.is_in_use and find_personal_obstacle(spec) is None:
             least_tests = 0  # the test set chooses the personal model, so it is held out without metrics, too
-        if spec.reads_own_data:
-            examples = self._data.read_with_trainer(self._turns.program_of(model), ticket.client, least_tests)
-        else:
-            examples = self._data.examples(spec, least_tests)
+        divided = self._data.divide(
+            spec,
+            self._sides,
+            least_tests,
+            is_private=rules.protects_examples(self.terms.policy, ticket),
+            trainer=(self._turns.program_of(model), ticket.client) if spec.reads_own_data else None,
+        )
+        examples = divided.examples
         if asked is not None and allowed.test_recent is not None:
             examples = examples.keep_recent_tests(allowed.test_recent, allowed.min_group)
-        # `test_people` counts the test examples, or their persons if the policy groups them. If the trainer counts its
+        # `test_group` counts the test examples, or their persons if any are known. If the trainer counts its
         # own data, their number is known only afterwards, so any test set is worth a try.
-        can_measure = asked is not None and examples.test_people >= (1 if spec.counts_own_data else allowed.min_group)
+        can_measure = asked is not None and examples.test_group >= (1 if spec.counts_own_data else allowed.min_group)
+        # What the record leaves of a drawn test set may be less than the run accepts.
+        can_measure &= divided.is_as_drawn or examples.test_group >= (least_tests or 0)
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")
         terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
@@ -381,9 +386,9 @@ class Trainer:
                 done.num_examples = 0
             else:
                 done.num_examples = min(len(examples.x), ticket.max_examples)
-            # If the task can have personal models, note these examples, so that such a model is not tested on them.
-            if not ticket.is_evaluation and find_personal_obstacle(spec) is None:
-                self._trained.add(as_array(examples.x), ticket, self._data.sha256)
+            if not ticket.is_evaluation:
+                # The time at which the ticket was received.
+                divided.record_training(parse_time(ticket.deadline) - ticket.seconds)
             output, update, state, done.num_examples, done.tested = self._turns.take(
                 order,
                 model,
@@ -483,6 +488,7 @@ class Trainer:
         files = [file for file in (ticket.program, ticket.spec, ticket.weights, ticket.strategy) if file is not None]
         files += ticket.files
         self._named = {file.sha256: file for file in files}
+        note_unrecorded(self._folder)
         # This deletes the cached files that the ticket does not name. The others are downloaded when they are first
         # read.
         self._files.sweep(files)

@@ -8,16 +8,24 @@ such a function. Within `for_the_owner`, the readers use it, and their `UsageErr
 `make_reader_task` makes a task without a model for the readers.
 """
 
+import hashlib
 from collections.abc import Mapping
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
+from edgetrain.clients.shared.kept_sides import Divided, KeptSides
+from edgetrain.clients.shared.results import list_versions
 from edgetrain.common.reading_options import ReadingOptions
+from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_groups import INPUT_OPTIONS, POLICY_READING
 from edgetrain.common.text.option_words import Words, as_flag
-from edgetrain.contracts import SiteData, TaskSpec
+from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
+from edgetrain.contracts.sites.divisions import Division
+from edgetrain.datasets.holdout.id_names import Naming, judge_name
+from edgetrain.datasets.holdout.ids import choose_by_name
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut
 from edgetrain.datasets.logs.opening import open_without_task
 from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task, read_client
@@ -30,8 +38,9 @@ from edgetrain.inputs.registry import list_owner_formats, list_readers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import is_parquet
 from edgetrain.inputs.tables.spec import ENDINGS
-from edgetrain.models.runtime.own_data import Reader
+from edgetrain.models.runtime.own_data import OwnData, Reader
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.tasks.base import columns_of
 
 #: The settings that apply to every format.
 ALWAYS: Final = ("format", "test_share", "test_by")
@@ -50,21 +59,70 @@ def format_as_setting(name: str, value: str) -> str:
     # Some options name a format, which a policy chooses with the one setting `format`.
     if name in list_owner_formats():
         return f'format = "{name}"'
+    if name == "sources":
+        name = "person_column"
     # An option for which a policy has no setting keeps its form as a flag.
     if name in SETTING_BY_OPTION or name not in SiteData.model_fields:
         return SETTING_BY_OPTION.get(name) or as_flag(name, value)
     return f'{name} = "{value}"' if value else name
 
 
-def make_hold_out(options: SiteData) -> HoldOut:
-    """Return the owner's rule for choosing test examples.
+def make_hold_out(options: SiteData, sources: str | None = None) -> HoldOut:
+    """Return the owner's rule for choosing test examples. `sources` replaces a missing `person_column` in it.
 
     `HoldOut` draws them by position, so new examples change the choice. `StableHoldOut` decides by each one's content.
     """
-    return (HoldOut if options.test_by == "position" else StableHoldOut)(options.test_share, last=options.test_last)
+    if options.test_by == "position":
+        return HoldOut(options.test_share, last=options.test_last, sources=NO_SOURCES)
+    return StableHoldOut(options.test_share, last=options.test_last, sources=options.person_column or sources)
 
 
-def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
+def choose_division(path: Path, spec: TaskSpec, options: SiteData, *, is_private: bool) -> Division:
+    """Return how an owner's files are divided. If they `is_private`, an epsilon for examples has to hold.
+
+    Whether values repeat, and which images or rows resemble each other, depends on other people's data. So then only a
+    column's name may show the sources.
+    """
+    sources = options.person_column
+    if sources is None and is_private:
+        sources = (None if options.test_last else _find_ids_by_name(path, spec, options)) or NO_SOURCES
+    return Division(spec=spec, settings=options, sources=sources, is_private=is_private)
+
+
+def _find_ids_by_name(path: Path, spec: TaskSpec, options: SiteData) -> str | None:
+    """Return the column of tables or the array that the task names as its sources, or that is named like people."""
+    if spec.reads_own_data or options.test_by == "position":
+        return None
+    with for_the_owner(format_as_setting):
+        folder = open_owner_folder(path, options, "owner")
+        task = make_reader_task(spec)
+        names = folder.source(task).list_columns()
+    columns = columns_of(task)
+    if columns is not None and columns.sources in names:
+        return columns.sources
+    inputs = {*map(plain, (*(columns.names if columns else ()), *spec.preprocessing.get(INPUT_NAMES, ())))}
+    return choose_by_name([name for name in names if plain(name) not in inputs and judge_name(name) > Naming.THING])
+
+
+def name_test_unit(options: SiteData, examples: ClientExamples) -> str:
+    """Return the plural noun for what `ClientExamples.test_group` counts."""
+    if examples.test_group < examples.test_people:
+        return "sources"
+    return options.name_counted(are_grouped=examples.persons is not None)
+
+
+def number_items(folder: Path, examples: ClientExamples) -> str | None:
+    """Return a value that stays the same while the items of a trainer's `read` keep their numbers; None without one."""
+    x, test_x = examples.x, examples.test_x
+    if not isinstance(x, OwnData) or not isinstance(test_x, OwnData):
+        return None
+    if x.reading != test_x.reading:
+        return "splits"
+    files = sorted((str(path.relative_to(folder)), version.size) for path, version in list_versions(folder).items())
+    return hashlib.sha256(repr((x.count, files)).encode()).hexdigest()
+
+
+def open_owner_folder(path: Path, options: SiteData, client: str, sources: str | None = None) -> Folder:
     """Open a folder as the data of one client.
 
     Raises:
@@ -77,15 +135,15 @@ def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
             owner=client,
             # An owner cannot change the task, so examples of classes that it lacks are skipped with a note.
             skips_new_classes=True,
-            hold_out=make_hold_out(options),
-            # A share that differs from the default counts as the owner's own choice.
-            has_share=options.test_share != SiteData().test_share,
+            hold_out=make_hold_out(options, sources),
+            # A share that differs from the default is the owner's own choice. 0 contradicts no test set of the files.
+            has_share=options.test_share not in (0, SiteData().test_share),
             input_options=options.model_dump(include={*INPUT_OPTIONS}),
             tables=TableOptions(
                 _parse_reading(options),
                 options.label_column,
                 ignored=options.ignore_column,
-                person_column=options.person_column,
+                person_column=options.named_persons,
             ),
         ),
     )
@@ -103,13 +161,15 @@ def _parse_reading(settings: SiteData) -> Reading:
     )
 
 
-def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) -> ClientExamples:
+def read_examples(
+    folder: Path, spec: TaskSpec, client: str, options: SiteData, sources: str | None = None
+) -> ClientExamples:
     """Read all files below a folder as the examples of a site, and hold out its test set.
 
     Raises as `read_opened_examples` does.
     """
     with for_the_owner(format_as_setting):
-        opened = open_owner_folder(folder, options, client)
+        opened = open_owner_folder(folder, options, client, sources)
         # "csv" is the format of all tables, including Parquet files.
         if opened.format(make_reader_task(spec)) == "csv":
             _check_parquet(opened)
@@ -136,6 +196,32 @@ def read_by_trainer(
         )
 
 
+def divide_site_examples(
+    folder: Path,
+    client: str,
+    division: Division,
+    sides: KeptSides | None,
+    min_people: int,
+    program: Program | None = None,
+) -> Divided:
+    """Read a site's examples, and give them the sides that they have to keep. A `program` may read them itself.
+
+    A site that is not set up yet has no `sides`.
+
+    Raises as `read_examples` and `read_by_trainer` do.
+    """
+
+    def read(way: Division) -> ClientExamples:
+        if program is not None and way.spec.reads_own_data:
+            return read_by_trainer(folder, program, client, way.settings)
+        return read_examples(folder, way.spec, client, way.settings, way.sources)
+
+    drawn = read(division)
+    if sides is None:
+        return Divided(drawn)
+    return sides.divide(drawn, division.model_copy(update={"numbering": number_items(folder, drawn)}), read, min_people)
+
+
 def check_own_settings(options: SiteData) -> None:
     """Raise `DataFileInvalid` for a setting that has no effect on a trainer's own `read`."""
     if unused := [name for name in _list_given_settings(options) if name not in WITH_READ]:
@@ -160,8 +246,12 @@ def read_opened_examples(folder: Folder, spec: TaskSpec, options: SiteData, word
 
 
 def _list_given_settings(options: SiteData) -> list[str]:
-    """Return the names of the settings that differ from their defaults."""
-    return [name for name, value in options if value != SiteData.model_fields[name].default]
+    """Return the names of the settings that differ from their defaults, except the one that all data accept."""
+    return [
+        name
+        for name, value in options
+        if value != SiteData.model_fields[name].default and (name, value) != ("person_column", NO_SOURCES)
+    ]
 
 
 def _check_settings(chosen: FileFormat, options: SiteData) -> None:

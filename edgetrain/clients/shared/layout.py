@@ -54,6 +54,21 @@ def approval(task: str, program: str) -> str:
     return f"{APPROVALS}{task}/{program}"
 
 
+def sides(task: str) -> str:
+    """Return the prefix of the record of a task's trained and held-out examples. Only the part that trains reads it."""
+    return f"{keys.STATES_PREFIX}{task}.sides/"
+
+
+def sides_begun(task: str) -> str:
+    """Return the key of a mark: that record was begun, so it is lost if it is missing."""
+    return f"{keys.STATES_PREFIX}{task}.begun"
+
+
+def unrecorded_training(task: str) -> str:
+    """Return the key of what the audit log said about a task's training when that record began."""
+    return f"{IDENTITY}unrecorded/{task}.json"
+
+
 def order(attempt: str) -> str:
     """Return the key of the work for the function that trains."""
     return f"{INBOX}{attempt}"

@@ -22,7 +22,7 @@ def count_omissions(examples: ClientExamples, terms: RoundTerms, allowed: TaskPo
     counts = examples.counts
     is_private = terms.privacy is not None or terms.settings.example_privacy is not None
     # An owner with `declared_examples` hides its true number of examples, which `used` would reveal.
-    if counts is None or is_private or allowed.declared_examples is not None or allowed.read.person_column is not None:
+    if counts is None or is_private or allowed.declared_examples is not None or allowed.read.named_persons is not None:
         return None
     whole = Omissions(
         owners=1,

@@ -121,6 +121,11 @@ def check_trainer(rules: TaskPolicy, code: str) -> None:
         )
 
 
+def protects_examples(policy: SitePolicy, terms: RoundTerms | None = None) -> bool:
+    """Return whether an epsilon for examples has to hold: the owner's budget, or that of a round."""
+    return policy.max_example_epsilon is not None or (terms is not None and terms.settings.example_privacy is not None)
+
+
 def check_own_order(rules: TaskPolicy, spec: TaskSpec) -> None:
     """Check that a policy does not rely on the order or the steps of a trainer that decides them itself."""
     if spec.trainer is None or not spec.trainer.has_own_order:

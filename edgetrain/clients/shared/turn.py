@@ -21,6 +21,7 @@ import numpy as np
 
 from edgetrain.clients.shared import rules
 from edgetrain.clients.shared.client_state import StrategyStateFiles
+from edgetrain.clients.shared.data import name_test_unit
 from edgetrain.clients.shared.drawing import SecretOrder, check_sample, draw_training_sample
 from edgetrain.clients.shared.handing_over import describe_update, parse_spec
 from edgetrain.clients.shared.omissions import count_omissions
@@ -336,11 +337,11 @@ def _measure_exactly(
         )
     )
     count = len(x)
-    people = examples.test_people
+    people = examples.test_group
     if program.spec.counts_own_data:
         count = people = tallies.examples_of(measure())
     if people < allowed.min_group:
-        counted = f"{people} {allowed.read.name_counted(are_grouped=examples.persons is not None)}"
+        counted = f"{people} {name_test_unit(allowed.read, examples)}"
         note(f"No metrics are shared: the test set has {counted}, and min_group is {allowed.min_group}")
         return SiteResult(), 0
     tally = measure()

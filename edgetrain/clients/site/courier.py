@@ -53,6 +53,7 @@ from edgetrain.clients.site import membership, peers
 from edgetrain.clients.site.declaring import Declaring
 from edgetrain.clients.site.downloads import Downloads
 from edgetrain.clients.site.trainer_files import copy_files
+from edgetrain.clients.site.unrecorded import hand_over_unrecorded
 from edgetrain.contracts import (
     Asked,
     AuditedWork,
@@ -313,7 +314,15 @@ class Courier:
         # These are the further files that a trainer, a task's own training code, names. They are downloaded only now
         # that the work is admitted.
         files = copy_files(self._store, spec, training.files, self._downloads.store, self._ledger.log.today())
-        return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
+
+        def find_spec(work: AuditedWork) -> TaskSpec | None:
+            if work.spec is not None and work.spec.sha256 == training.spec.sha256:
+                return spec
+            return self._call(policy, lambda api: api.describe_program(work.task, work.program or ""))
+
+        unrecorded = hand_over_unrecorded(self._store, self._ledger.log, terms.task, find_spec)
+        model = order.model.model_copy(update={"files": files})
+        return order.model_copy(update={"model": model, "unrecorded": unrecorded})
 
     def _spec_of(self, model: ModelOrder | None) -> TaskSpec | None:
         """Return the description of an order's program, or None for work without a model."""

@@ -36,6 +36,7 @@ from edgetrain.contracts.sites.descriptions import (
     ColumnQuestion,
     SiteColumn,
 )
+from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tables.survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid, WorkRefused
@@ -82,7 +83,8 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
     with for_the_owner(format_as_setting):
         tables, columns = _read(folder, options)
         try:
-            described = [_column(name, cells, options, min_group) for name, cells in columns.items()]
+            ids = find_ids(tables, options)
+            described = [_column(name, cells, options, min_group, ids) for name, cells in columns.items()]
             if withheld is not None:
                 withheld |= {column.column.name: column.withheld for column in described if column.withheld}
             descriptions = tuple(column.column for column in described)
@@ -106,8 +108,9 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
         if (rows := sum(map(len, tables))) < min_group:
             raise WorkRefused(f"the tables have {rows:,} rows, and min_group is {min_group:,}", code="examples")
         asked = {plain(column.name) for column in question.columns}
+        ids = find_ids(tables, options)
         groups = {
-            plain(name): _column(name, cells, options, min_group).groups
+            plain(name): _column(name, cells, options, min_group, ids).groups
             for name, cells in columns.items()
             if plain(name) in asked
         }
@@ -155,8 +158,8 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     tables = [table for _, table in files.read(reading, Remarks())]
     if not tables:
         raise DataFileInvalid(f"the tables in {folder} have no rows: expected at least one")
-    if options.person_column is not None:
-        tables = _one_row_of_each(tables, options.person_column)
+    if options.named_persons is not None:
+        tables = _one_row_of_each(tables, options.named_persons)
     first = tables[0]
     ignored = files.places(tables[0])[1]  # the positions of the ignored columns, including that of persons
     has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
@@ -197,7 +200,20 @@ def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
     return [table for table in kept if len(table)]
 
 
-def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Described:
+def find_ids(tables: Sequence[Table], options: SiteData) -> str | None:
+    """Return the column that an import would take as the tables' sources, unless the owner has set `person_column`."""
+    if options.person_column is not None:
+        return None
+    finder = IdFinder()
+    for table in tables:
+        finder.add(table, "")
+    first = tables[0]
+    label = options.label_column or next((name for name in first.names if plain(name) in USUAL), "")
+    ignored = {*map(plain, (label, *options.ignore_column))}
+    return finder.find(label, (), [name for name in first.names if plain(name) not in ignored])
+
+
+def _column(name: str, cells: Cells, options: SiteData, min_group: int, ids: str | None) -> Described:
     """Describe a column as empty, numbers, codes, dates, words or other.
 
     A column that may identify people counts as other, of which only the name and the numbers of values and gaps are
@@ -216,6 +232,8 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     other = Described(SiteColumn(name=name, kind="other"), Groups(survey.values + survey.gaps - gaps, gaps))
     if not is_listed and (why := identifiers.by_name(name, survey.texts)):
         return other._replace(withheld=why)
+    if not is_listed and name == ids:
+        return other._replace(withheld="its values repeat like the ids of people")
     # This is the encoding that an import would choose, or a sentence if it would leave the column out. With `is_kept`,
     # it is asked again as for a column that the user insists on.
     proposal = survey.proposal()

@@ -133,7 +133,7 @@ def policy_words(
     wrong. A policy with peers gets none about the keeper, because the peers take its place.
     """
     has_other = policy.max_example_epsilon is None and policy.max_epsilon is not None
-    counts_people = rules.read.person_column is not None
+    counts_people = rules.read.named_persons is not None
     budget = [] if has_other else [budget_words(policy.max_example_epsilon, [spec], counts_people=counts_people)]
     if "sums" in rules.shares and not (policy.max_epsilon or policy.max_example_epsilon):
         budget.append(SUMS)

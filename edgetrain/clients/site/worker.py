@@ -24,8 +24,9 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.clients.shared import layout, rules
-from edgetrain.clients.shared.data import read_by_trainer, read_examples
+from edgetrain.clients.shared.data import choose_division, divide_site_examples
 from edgetrain.clients.shared.handing_over import hash_program, open_output, read_order, write_output
+from edgetrain.clients.shared.kept_sides import Divided, KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.results import bind_to_data, check_nothing_removed, list_versions
 from edgetrain.clients.shared.turn import Turns
 from edgetrain.clients.site import describing
@@ -43,7 +44,7 @@ from edgetrain.contracts import (
     StoredFile,
     TaskPolicy,
 )
-from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.contracts.sites.divisions import UnrecordedTraining
 from edgetrain.errors import (
     DataFileInvalid,
     EdgetrainError,
@@ -58,7 +59,7 @@ from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.models.evaluation.personal_words import describe_personal_model
 from edgetrain.models.runtime.programs import Load, Program, load_built
 from edgetrain.models.runtime.training_program import TrainingProgram
-from edgetrain.storage.base import ObjectStore, read_verified
+from edgetrain.storage.base import ObjectStore, parse_record, read_verified
 
 #: After the training for a comparison has had to stop, its models may be measured for this long.
 MEASURING_SECONDS: Final = 20
@@ -94,8 +95,8 @@ class Worker:
         self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
         # The folders opened so far. In notes, their paths are replaced by the places that the policy names.
         self._opened: dict[Path, TaskPolicy] = {}
-        # The values that identify the last examples (`wanted` in `_examples_of`), and those examples.
-        self._examples: tuple[object, ClientExamples] | None = None
+        # The values that identify the last examples (`wanted` in `_divide`), their record, and those examples.
+        self._examples: tuple[object, KeptSides, Divided] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
         """Do the work of an attempt's order before the time `until`, and store its output.
@@ -176,7 +177,7 @@ class Worker:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
                 # The empty list discards the reader's notes about the data.
-                examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
+                examples = self._divide(policy, order, program, self._folder_of(order.terms.task, allowed), []).examples
                 first = weights.decode(self._read(model.first))
                 shared = weights.decode(last)
                 state_files = self._turns.state_of(order, model)
@@ -275,7 +276,10 @@ class Worker:
         if model is None:
             return SiteOutput(result=_described(opened[0], order, allowed)), b""
         program = self._turns.program_of(model)
-        examples = self._examples_of(order, allowed, program, opened, notes)
+        divided = self._divide(policy, order, program, opened, notes)
+        examples = divided.examples
+        if order.terms.work == "train":
+            divided.record_training(self._clock())
         # This mark tells the courier that work which costs privacy budget has begun.
         if policy.max_epsilon or policy.max_example_epsilon or model.terms.settings.example_privacy:
             self._store.put_once(layout.begun(attempt), b"")  # from here on, a failure costs as much as a result
@@ -319,26 +323,33 @@ class Worker:
 
         return program.guard_features(refuse_if_late) if isinstance(program, TrainingProgram) else nullcontext()
 
-    def _examples_of(
-        self, order: SiteOrder, allowed: TaskPolicy, program: Program, opened: tuple[Path, str], notes: list[str]
-    ) -> ClientExamples:
+    def _divide(
+        self, policy: SitePolicy, order: SiteOrder, program: Program, opened: tuple[Path, str], notes: list[str]
+    ) -> Divided:
         """Return the site's examples for a program. They are read again only if something has changed."""
         spec = program.spec
+        task = order.terms.task
+        allowed = policy.tasks[task]
         folder, data = opened
         # This refuses a trainer that makes its own batches, if the policy relies on their order or number.
         rules.check_own_order(allowed, spec)
-        wanted = (folder, data, spec, allowed.read, order.site)
-        is_new = self._examples is None or self._examples[0] != wanted
+        is_private = rules.protects_examples(policy, None if order.model is None else order.model.terms)
+        wanted = (task, folder, data, spec, allowed.read, order.site, is_private)
+        is_new = self._examples is None or self._examples[0] != wanted or self._examples[1].has_changed()
         # A trainer's `read` may find other examples although no visible file has changed.
         if self._examples is None or is_new or spec.reads_own_data:
             self._examples = None  # so that two data sets are never in memory
-            if spec.reads_own_data:
-                self._examples = wanted, read_by_trainer(folder, program, order.site, allowed.read)
-            else:
-                self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
+            sides = KeptSides(self._store, task, advise_forgetting("site", task), lambda: self._read_past(order))
+            division = choose_division(folder, spec, allowed.read, is_private=is_private)
+            divided = divide_site_examples(folder, order.site, division, sides, allowed.min_group, program)
+            self._examples = wanted, sides, divided
             if is_new:
-                notes += self._examples[1].notes
-        return self._examples[1]
+                notes += divided.examples.notes
+        return self._examples[2]
+
+    def _read_past(self, order: SiteOrder) -> Past | None:
+        file = order.unrecorded
+        return None if file is None else Past(parse_record(self._read(file), file.key, UnrecordedTraining))
 
     def _read(self, file: StoredFile) -> bytes:
         return read_verified(self._store, file.key, file.sha256)

@@ -14,6 +14,7 @@ from pydantic import Field, model_validator
 
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.reading import ReadingSettings
+from edgetrain.contracts.tasks import NO_SOURCES
 from edgetrain.contracts.texts import Text, Texts
 
 
@@ -39,7 +40,8 @@ class _ExampleSettings(Contract):
         "Where the class of each image, sound or log is: folders, names, a table, or a pattern. Default: detected."
     )
     person_column: Text | None = optional(
-        "The column that says whose row it is. It is neither used nor described, and the rules then count people.",
+        "The column that says whose row it is. It is neither used nor described, and the rules then count people. "
+        "With `none`, single examples are tested. Default: ids, order and similar images are recognised.",
         min_length=1,
     )
     time_column: Text | None = optional("The column with the times of logs. Default: the task's.")
@@ -63,11 +65,16 @@ class SiteData(ReadingSettings, _ExampleSettings):
 
     @model_validator(mode="after")
     def _holds_out_in_one_way(self) -> Self:
-        if self.test_by == "position" and self.person_column is not None:
+        if self.test_by == "position" and self.named_persons is not None:
             raise ValueError(
                 'test_by = "position" would put rows of one person into both sets: remove it, or person_column'
             )
         return self
+
+    @property
+    def named_persons(self) -> str | None:
+        """Return the column of people, if the owner names one."""
+        return None if self.person_column == NO_SOURCES else self.person_column
 
     def name_counted(self, *, are_grouped: bool) -> str:
         """Return the plural noun for the unit that a policy's minimum sizes count: people, recordings or examples.
@@ -75,6 +82,6 @@ class SiteData(ReadingSettings, _ExampleSettings):
         Args:
             are_grouped: Whether one file gives several examples, as a recording does.
         """
-        if self.person_column is not None:
+        if self.named_persons is not None:
             return "people"
         return "recordings" if are_grouped else "examples"

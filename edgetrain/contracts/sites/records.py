@@ -76,6 +76,7 @@ class SiteOrder(Contract):
     # The time at which the work has to end, by the clock of the code that does it.
     deadline: float
     peers: PeerSeeds | None = optional("For masks against peers. The site's key cannot be derived from them.")
+    unrecorded: StoredFile | None = optional("The task's `UnrecordedTraining`, if the site has had any.")
 
 
 class SentUpdate(Contract):

@@ -217,6 +217,10 @@ class NpzSource(ClientSource):
         """Return the files by hash, and how test examples are chosen."""
         return {"kind": self.kind, "files": self._folder.hashes, "hold_out": asdict(self._hold_out)}
 
+    def list_columns(self) -> Sequence[str]:
+        """Return the arrays that all files have."""
+        return sorted(set.intersection(*map(set, self._names.values())))
+
     def __len__(self) -> int:
         """Return two parts for each client. There are fewer if a client has no examples, or none are held out."""
         return 2 * self._hold_out.clients
@@ -243,6 +247,9 @@ class NpzSource(ClientSource):
                 test = replace(test, sources=hash_rows(test.x).view(np.int64) if keys is None else keys)
             yield test
         note_other_classes(counts.other, remarks)
+        self.has_own_test = any(self.origins["test"])
+        self.id_column = sources.id_column
+        self.tests_latest = sources.tests_latest
         if sources.has_ids:
             remarks.drop(f"{SKIPPED_ARRAY} {sources.column}")
         self.notes = [*remarks.sentences(), *sources.describe(), *sides.describe_copies()]

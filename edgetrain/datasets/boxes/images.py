@@ -268,6 +268,8 @@ class ImageSource(ClientSource):
             self.caveats = []
         else:
             notes, self.caveats = self._groups.describe()
+            self.tests_latest = self._groups.tests_latest
+        self.has_own_test = self._collection.has_test
         self._counts = self._collection.count_omissions()
         self.notes = [*self._collection.notes, *remarks.sentences(), *sides.describe_copies(), *notes]
         if not has_images:

@@ -150,6 +150,11 @@ class ImageGroups:
         # With `is_apart`, one client's sources must not decide how another's images are divided.
         return found if found.is_linked.any() or (has_telling_copies(files) and not self.is_apart) else None
 
+    @property
+    def tests_latest(self) -> bool:
+        """Whether a clip is tested on its later frames."""
+        return self._sources is not None and bool(self._sources.is_later.any())
+
     def list_sources(self, rows: Array) -> Sources | None:
         """Return the sources of these images, if the images have any."""
         return None if self._sources is None else self._sources.keys[rows]

@@ -47,7 +47,7 @@ TRIED_SHARES: Final = 5
 #: Later rows have a class if its share of them is within this factor of its share of all rows.
 MAX_IMBALANCE: Final = 3
 #: The fields of `ClientRows` that have an entry for each row.
-BESIDE_ROWS: Final = ("times", "persons", "files", "sources", "later")
+BESIDE_ROWS: Final = ("times", "persons", "files", "sources", "later", "lines")
 
 
 @dataclass(frozen=True)
@@ -59,6 +59,7 @@ class ClientRows:
         order: the rows from the oldest to the latest, if that is not their order.
         sources: each row's source. A reader gives only ids.
         later: which rows are the last stretches, if these are tested.
+        lines: each row's line in its file, for an owner.
         has_keys: whether the parts of this data set have keys, since either all have them, or none.
     """
 
@@ -71,6 +72,7 @@ class ClientRows:
     files: Array | None = None
     sources: Sources | None = None
     later: Mask | None = None
+    lines: Array | None = None
     has_keys: bool = False
 
     def select(self, rows: Array) -> "ClientRows":
@@ -81,7 +83,7 @@ class ClientRows:
 
     def split(self, task: Task, hold_out: HoldOut, sides: Sides) -> Iterator[ClientPart]:
         """Yield the training and the test part."""
-        beside = self.persons, self.files, self.sources, self.later
+        beside = self.persons, self.files, self.sources, self.later, self.lines
         for part in make_parts(task, self.client, self.where, self.examples, hold_out, sides, *beside):
             if self.has_keys and part.sources is None:
                 yield replace(part, sources=hash_rows(part.x).view(np.int64))
@@ -154,6 +156,16 @@ class RowSources:
     def has_ids(self) -> bool:
         """Whether the rows so far have ids as their sources."""
         return "ids" in self._kinds
+
+    @property
+    def id_column(self) -> str | None:
+        """The name of these ids."""
+        return self.column if self.has_ids else None
+
+    @property
+    def tests_latest(self) -> bool:
+        """Whether the last stretches are tested."""
+        return "later" in self._kinds
 
     def describe(self) -> list[str]:
         """Return the line that says which sources were found, if any were."""

@@ -8,19 +8,17 @@ sources, not examples. Data without such structure have no keys.
 """
 
 from collections.abc import Iterable
-from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
+from edgetrain.contracts.tasks import NO_SOURCES as NO_SOURCES
 from edgetrain.notes import Note
 from edgetrain.tasks.example_identity import draw_by_content, hash_contents
 
 #: A key for each example, which the examples of one source share. It does not depend on the order of files or rows.
 Sources = npt.NDArray[np.int64]
-#: The value of `--sources` and of a policy's `person_column` with which no sources are looked for.
-NO_SOURCES: Final = "none"
 
 
 def name_sources(names: Iterable[str]) -> Sources:

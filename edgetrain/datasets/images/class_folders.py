@@ -125,7 +125,7 @@ class ImageClassFolders(ClassFolders):
             # This runs even if the data have their own test split, because `sides` collects the keys for the note
             # about copies.
             drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner), y)
-            held_out = in_test_split | (drawn & (groups.is_redrawn or not self._has_test))
+            held_out = in_test_split | (drawn & (groups.is_redrawn or not self.has_own_test))
             groups.record(rows, np.where(held_out, TEST, TRAINING))
             paths = np.array([image.path for image in images], object)
             for is_test in (False, True):
@@ -138,6 +138,7 @@ class ImageClassFolders(ClassFolders):
                         files=paths[chosen],
                         sources=groups.list_sources(rows[chosen]),
                     )
+        self.tests_latest = groups.tests_latest
         notes, self.caveats = groups.describe()
         self.notes = [*self.notes, *sides.describe_copies(), *notes]
 

@@ -26,6 +26,7 @@ from edgetrain.common.spool import JoinedRows, Spool
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import DataIndex
+from edgetrain.datasets.holdout.sources import name_sources
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.logs.forecasts import Series, cut_examples, join_series, split_by_time
 from edgetrain.datasets.logs.window_source import WITHOUT_WINDOW, LogSource, WindowBatch
@@ -68,6 +69,7 @@ class _Log(NamedTuple):
 class ForecastSource(LogSource):
     """Logs without labels. A client's files with dates continue each other, so that there may be one for each day."""
 
+    tests_latest = True
     #: Formats a time in seconds as a date. It is None unless all logs have dates.
     _write_time: Callable[[float], str] | None = None
 
@@ -117,7 +119,8 @@ class ForecastSource(LogSource):
                     if not log.is_dated and series is None:
                         times = (cut[client] + np.arange(len(x))) * settings.hop / settings.rate
                     cut[client] += len(x)
-                    yield WindowBatch(client, person, log.file, spool.put(x), y, times=times)
+                    lines = self._list_forecast_rows(log, f"{person} {series}", ends)
+                    yield WindowBatch(client, person, log.file, spool.put(x), y, times=times, lines=lines)
                 if cut[client] == before:
                     concerned[WITHOUT_WINDOW, log.name].append(series or "")
                     lack = lack or self._explain_lack(log, counts)
@@ -136,6 +139,15 @@ class ForecastSource(LogSource):
                 remarks.add(remark, where, totals[remark, name])
         if lack and not cut.total():
             raise DataFileInvalid(lack)
+
+    def _list_forecast_rows(self, log: _Log, series: str, ends: Array) -> Array:
+        """Return for an owner an array for each window, with a number for each row of the period that it forecasts."""
+        if self._tables.options.owner is None:
+            return np.empty(0, object)
+        period = max(self._settings.ahead, self._settings.hop) / self._settings.rate
+        spans = np.searchsorted(np.maximum.accumulate(log.series.seconds), ends[:, None] + [0, period], "right")
+        first = name_sources([series])[0] // 2
+        return np.fromiter((first + np.arange(begin, end) for begin, end in spans), object, len(spans))
 
     def _explain_lack(self, log: _Log, counts: Counter[str]) -> str:
         """Return the error message for a log that gives no window with a label."""

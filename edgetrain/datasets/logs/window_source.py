@@ -96,6 +96,7 @@ class WindowBatch(NamedTuple):
         is_test: Whether the log is in the data's own test set.
         recordings: For labelled logs: [windows, 2] with the keys of each window's id, and of its log.
         times: For forecasts: the second at which each window ends.
+        lines: For an owner: an array for each window, with the lines that it is cut from or forecasts.
     """
 
     client: str
@@ -108,6 +109,7 @@ class WindowBatch(NamedTuple):
     is_test: bool = False
     recordings: Array = np.empty(0)
     times: Array = np.empty(0)
+    lines: Array = np.empty(0, object)
 
 
 class LogSource(RecordingSource):
@@ -152,6 +154,7 @@ class LogSource(RecordingSource):
         self._form = Form.create(task.name, task.kind, task.labels, label, channels)
         self._clients = options.clients or len(tables)
         self.has_owners = options.clients is None
+        self.has_own_test = tables.has_test
         #: The columns that divide the log that was read last.
         self._series_columns: list[str] = []
         #: The column of ids that the logs have, if any.
@@ -293,6 +296,7 @@ class LogSource(RecordingSource):
                 self._note_unused(log, parser, learned)
                 row_sides, copies = self._trace_rows(name, log, labels, has_clock=bool(parser.find_clock_columns(log)))
                 earlier_copies = counts[COPIES]
+                lines = log.lines[rows]
                 expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
                 self._check_size(name, expected + (windows_by_client[name] if self.has_owners else total))
                 # `spans` [windows, 2] has each window's first row and the one after its last, in the order of time.
@@ -316,6 +320,7 @@ class LogSource(RecordingSource):
                         earlier_sides,
                         self._tables.is_last_a_test,
                         recordings[np.minimum(spans.sum(axis=1) // 2, len(rows) - 1)],
+                        lines=_list_lines(lines, spans if self._tables.options.owner else spans[:0]),
                     )
                 no_window_message = no_window_message or explain_no_window(
                     log.where, settings, seconds, counts, WITH_ONE_LABEL
@@ -490,6 +495,7 @@ class LogSource(RecordingSource):
         files = repeat_files([(one.file, len(one.x)) for one in batches])
         persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)
         trained, tested, sources = self._choose_sides(client, batches, x, persons, remarks)
+        lines = np.concatenate([one.lines for one in batches]) if options.owner else None
         shares = {client: np.arange(len(y))}
         if options.clients is not None:
             shares = divide_rows(y, options.clients, options.alpha, replace(self._hold_out, last=False))
@@ -504,6 +510,7 @@ class LogSource(RecordingSource):
                         persons=take_rows(persons, chosen),
                         files=files[chosen],
                         sources=take_rows(sources, chosen),
+                        lines=take_rows(lines, chosen),
                     )
 
     def _choose_sides(
@@ -556,6 +563,11 @@ class LogSource(RecordingSource):
             return choose_last(windows.classes, windows.overlaps, share, windows.earlier, end), windows.recordings
         # Each window follows the draw of its block's first one, so that few windows are lost next to test windows.
         return hold_out.mark_tests(client, x)[find_block_starts(windows.overlaps)], windows.recordings
+
+
+def _list_lines(lines: Array, spans: Array) -> Array:
+    """Return an array that has an array of each window's lines. `lines` are in the order of time."""
+    return np.fromiter((lines[begin:end] for begin, end in spans), object, len(spans))
 
 
 def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:

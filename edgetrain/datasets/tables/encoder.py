@@ -108,6 +108,10 @@ class TableEncoder:
         """Whether any table has a row with a label."""
         return self._first is not None
 
+    def list_first_names(self) -> Sequence[str]:
+        """Return the columns of the first table with examples."""
+        return () if self._first is None else self._first[0].names
+
     @cached_property
     def is_weighted(self) -> bool:
         """Whether the first table has a column of sample weights that is neither an input nor a label."""

@@ -15,7 +15,7 @@ attributes `earlier_columns` and `earlier_sides` come from `ClientSource`, and d
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from itertools import groupby, islice
 from pathlib import Path
@@ -27,6 +27,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.classes import note_other_classes
+from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.copies import Beginnings
 from edgetrain.datasets.arrays.in_memory import WithTestSet
@@ -192,9 +193,16 @@ class TableSource(ClientSource):
 
         self.recurring_inputs = findings.recurrences.list_inputs()
         copies = findings.sides.describe_copies(self.recurring_inputs)
+        self.id_column = sources.id_column
+        self.tests_latest = sources.tests_latest
         if sources.has_ids:
             findings.remarks.drop(describe_skipped(sources.column))
         self.notes = [*findings.remarks.sentences(), *sources.describe(), *differences.sentences(), *copies]
+
+    def list_columns(self) -> Sequence[str]:
+        """Return the columns of the first table that are not learned."""
+        learned = {*map(plain, self._form.learned)}
+        return [name for name in self._encoder.list_first_names() if plain(name) not in learned]
 
     def read(self, file: Path) -> Table:
         """Read a further table as the clients' tables are read."""
@@ -238,7 +246,8 @@ class TableSource(ClientSource):
                 times = self._read_times(encoded, encoded.examples, client, findings)
                 files = repeat_files(findings.files[-1:]) if findings.files else None
                 where = encoded.table.where
-                yield encoded, ClientRows(client, where, encoded.examples, times, persons=encoded.persons, files=files)
+                rows = ClientRows(client, where, encoded.examples, times, persons=encoded.persons, files=files)
+                yield encoded, rows if files is None else replace(rows, lines=encoded.table.lines)
             for remark, place in encoded.table.notes:
                 findings.remarks.name(remark, place)
         # Only all tables together show whether a category is rare, or is one that the task should get.

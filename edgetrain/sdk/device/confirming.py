@@ -1,10 +1,13 @@
-"""`edgetrain.confirm_device`: tell a device what it has spent, after its budget file was lost, or lift its limit."""
+"""Correct what a device remembers: the privacy that it has spent, its limit, or the examples that it has trained on."""
 
 from pathlib import Path
 
 from edgetrain.clients.device import ledger
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.omitted_limit import lift_limit
+from edgetrain.clients.device.terms import check_task
+from edgetrain.clients.device.trained_examples import forget_examples
+from edgetrain.errors import UsageError
 from edgetrain.sdk.wording.boundary import word_for_python
 
 
@@ -33,3 +36,23 @@ def confirm_device(
         ledger.confirm_spending(device_folder, example_epsilon, epsilon)
     if without_limit is not None:
         lift_limit(device_folder, without_limit)
+
+
+@word_for_python("device")
+def forget_device_training(task: str, *, folder: str | Path | None = None) -> None:
+    """Start afresh: let all examples of a task count as new, so that this device has a whole test set again.
+
+    Figures are then too good for every model that has trained here before, or that continues one.
+
+    Args:
+        task: The task's name.
+        folder: The device's folder, as in `Device`.
+
+    Raises:
+        UsageError: The device has not trained this task.
+    """
+    check_task(task)
+    training = choose_folder(folder) / "training" / task
+    if not training.is_dir():
+        raise UsageError(f"the device in {choose_folder(folder)} has not trained task {task}: expected one that it has")
+    forget_examples(training)

@@ -18,14 +18,26 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from edgetrain.clients.shared.data import check_own_settings, open_owner_folder, read_by_trainer, read_examples
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.shared.data import (
+    check_own_settings,
+    choose_division,
+    divide_site_examples,
+    name_test_unit,
+    open_owner_folder,
+)
+from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.needs import list_needs, trains_layer
+from edgetrain.clients.shared.rules import protects_examples
 from edgetrain.clients.site.describing import columns_of
 from edgetrain.clients.site.places import OpenData, as_placed
 from edgetrain.clients.site.plain_words import describe_uncovered, exact_count_words, policy_words, round_size
+from edgetrain.clients.site.unrecorded import search_log
 from edgetrain.common.cores import cores_of_function, usable_cores
 from edgetrain.common.text.folders import files_below
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
+from edgetrain.contracts.sites.divisions import UnrecordedTraining
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.datasets.one_client import ClientExamples, make_reader_task
 from edgetrain.errors import DataFileInvalid, SiteInvalid
@@ -36,6 +48,7 @@ from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.sites.documents import CheckedTask
 from edgetrain.sdk.sites.peer_words import describe_masking, peer_warnings
 from edgetrain.sdk.sites.people import notes_on_people
+from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.tasks.files.trainer_file import code_of
 
 COUNTED_LATER: Final = (
@@ -99,6 +112,7 @@ def check_task(
     open_data: OpenData,
     invitation: Invitation | None = None,
     code: Code | None = None,
+    store: ObjectStore | None = None,
 ) -> CheckedTask:
     """Read a task's data as the site does, and return their size, what would leave, and warnings.
 
@@ -109,6 +123,7 @@ def check_task(
         open_data: Gives a local folder with the task's data.
         invitation: The operator's invitation, if the site still has it.
         code: The owner's allowed copy of a trainer. Without it, data that the trainer's `read` opens are not read.
+        store: The site's bucket or folder, if it has one yet, with the record of what it has trained on.
 
     Raises:
         DataFileInvalid: they cannot be read, do not fit the task, or are too few for the policy.
@@ -119,7 +134,7 @@ def check_task(
     folder, _ = open_data(task, rules)
     notes = list(_warnings(policy, rules, spec))
     try:
-        examples = None if spec is None else _examples(folder, policy.name or "", rules, spec, code)
+        examples = None if spec is None else read_site_examples(policy, task, folder, spec, code, store)
         columns, remarks = _description(folder, rules, spec)
         notes += notes_on_people(policy, rules, folder, spec, examples)
     except DataFileInvalid as error:
@@ -145,12 +160,13 @@ def check_task(
                 "add data, or lower it"
             )
         notes[:0] = [as_placed(note, {folder: rules}) for note in examples.notes]
-        if examples.persons is not None and rules.read.person_column is None:
+        if examples.persons is not None and rules.read.named_persons is None:
             notes.append(
                 f"The rules count recordings, not their windows or copies: {examples.people:,} for training, and "
                 f"{examples.test_people:,} for testing"
             )
-        if examples.test_people < rules.min_group and "noisy_metrics" not in rules.shares:
+        if examples.test_group < rules.min_group and "noisy_metrics" not in rules.shares:
+            unit = name_test_unit(rules.read, examples)
             notes.append(f"No metrics will be shared: the test set has fewer {unit} than min_group ({rules.min_group})")
     notes += _notes_on_size(policy, rules, examples)
     return CheckedTask(
@@ -158,8 +174,8 @@ def check_task(
         data=rules.data or "",
         examples=None if examples is None else len(examples.x),
         test_examples=None if examples is None else len(examples.test_x),
-        people=None if examples is None or rules.read.person_column is None else examples.people,
-        test_people=None if examples is None or rules.read.person_column is None else examples.test_people,
+        people=None if examples is None or rules.read.named_persons is None else examples.people,
+        test_people=None if examples is None or rules.read.named_persons is None else examples.test_people,
         columns=columns,
         leaves=tuple(_leaves(policy, task, spec, has_own_order=bool(examples and examples.columns))),
         exposure=tuple(policy_words(policy, rules, spec, invitation)),
@@ -185,18 +201,39 @@ def _notes_on_size(policy: SitePolicy, rules: TaskPolicy, examples: ClientExampl
         )
 
 
-def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: Code | None) -> ClientExamples | None:
-    """Return the examples, or None if only code that is not at hand can read them."""
-    if not spec.reads_own_data:
-        return read_examples(folder, spec, site, rules.read)
-    if code is not None and spec.trainer is not None and not spec.counts_own_data:
+def read_site_examples(
+    policy: SitePolicy,
+    task: str,
+    folder: Path,
+    spec: TaskSpec,
+    code: Code | None = None,
+    store: ObjectStore | None = None,
+) -> ClientExamples | None:
+    """Return the examples as the site's next work has them, or None if only code that is not at hand can read them."""
+    rules = policy.tasks[task]
+    program = None
+    if code is not None and spec.trainer is not None and spec.reads_own_data and not spec.counts_own_data:
         # The owner's copy may have another name. It lacks the frozen weights, which `read` does not get.
         trainer = spec.trainer.model_copy(update={"file": code.main, "frozen": None})
-        return read_by_trainer(folder, TrainerProgram(code.archive(), spec, trainer, code.delivery), site, rules.read)
+        program = TrainerProgram(code.archive(), spec, trainer, code.delivery)
+    if program is not None or not spec.reads_own_data:
+        division = choose_division(folder, spec, rules.read, is_private=protects_examples(policy))
+        sides = (
+            None
+            if store is None
+            else KeptSides(store, task, advise_forgetting("site", task), lambda: _read_past(store, task))
+        )
+        return divide_site_examples(folder, policy.name or "", division, sides, rules.min_group, program).examples
     check_own_settings(rules.read)
     if not any(files_below(folder)):
         raise DataFileInvalid(f"{folder} has no files: expected those that the task's trainer reads")
     return None
+
+
+def _read_past(store: ObjectStore, task: str) -> Past:
+    """Return what the courier has found out, or will, about the training before the site's record."""
+    stored = find_record(store, layout.unrecorded_training(task), UnrecordedTraining)
+    return Past(stored or search_log(store, AuditLog(store), task, lambda _: None))
 
 
 def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple[SiteColumns | None, list[str]]:
@@ -271,7 +308,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         yield "its public key, and the names and public keys of its peers"
     if has_own_order:
         yield "a checksum of the columns' names, by which a run checks that all sites have the same order"
-    counted = "people" if rules.read.person_column else "rows"
+    counted = "people" if rules.read.named_persons else "rows"
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set and about left-out examples, {masked}",
         "noisy_metrics": (

@@ -18,7 +18,7 @@ from typing import Literal
 from botocore.exceptions import BotoCoreError, ClientError
 
 from edgetrain.clients.device.identity import check_api_url
-from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.shared.data import choose_division, read_examples
 from edgetrain.clients.shared.needs import list_needs
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
@@ -128,9 +128,9 @@ def _count_sizes(
         try:
             if spec is not None and not spec.reads_own_data:
                 with home.data() as open_data:
-                    sizes[task] = suggest_size(
-                        rules, read_examples(open_data(task, rules)[0], spec, invitation.name, rules.read)
-                    )
+                    folder = open_data(task, rules)[0]
+                    sources = choose_division(folder, spec, rules.read, is_private=True).sources
+                    sizes[task] = suggest_size(rules, read_examples(folder, spec, invitation.name, rules.read, sources))
         except (EdgetrainError, BotoCoreError, ClientError) as error:
             why = str(error)
         if task not in sizes:

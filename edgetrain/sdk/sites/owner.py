@@ -106,9 +106,10 @@ class Site:
         files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
         # `codes` has the owner's copies of trainers, by task.
         codes = read_allowed_code(self.policy, specs, files)
+        store = None if self._home.policy_in_force is None else self._home.store
         with self._home.data() as open_data, libraries_limited_to(self.policy.cores):
             checked = tuple(
-                check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task))
+                check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task), store)
                 for task in self.policy.tasks
             )
         # The data were read with the owner's rights. This lets the deployed site try it with its own role and network.
@@ -234,6 +235,20 @@ class Site:
         self._announce()
         confirm_spending(AuditLog(self._home.store), self.policy, example_epsilon, epsilon)
         self._announce()
+
+    def forget_training(self, task: str) -> None:
+        """Start afresh: let all examples of a task count as new, so that the site has a whole test set again.
+
+        Figures are then too good for every model that has trained here before, or that continues one.
+
+        Raises:
+            SiteInvalid: The policy has no such task.
+        """
+        from edgetrain.clients.shared.side_record import forget_training
+
+        if task not in self.policy.tasks:
+            raise SiteInvalid(f"the task is {task!r}: expected one of {', '.join(self.policy.tasks)}")
+        forget_training(self._home.store, task)
 
     def pause(self) -> None:
         """Refuse all work from now on, also work in progress."""

@@ -50,25 +50,25 @@ def notes_on_people(
     noun = name_example(spec)
     # A trainer with its own `read` returns items that Edgetrain cannot look into, so no column is searched.
     reads_own_data = spec is not None and spec.reads_own_data
-    likely_ids = None if read.person_column is not None or reads_own_data else _likely_ids(folder, rules, spec)
+    likely_ids = None if read.named_persons is not None or reads_own_data else _likely_ids(folder, rules, spec)
     if likely_ids is not None:
         yield (
             f"The column {likely_ids[0]} looks like a person's id, and one id has {likely_ids[1]:,} rows. "
             f'If it is, write person_column = "{likely_ids[0]}" among the settings for reading: '
             f"the rules now count {noun or 'row'}s, not people"
         )
-    if epsilon is not None and read.person_column is None:
+    if epsilon is not None and read.named_persons is None:
         # Without a column of ids, the sentence uses a person with two rows as its example.
         of_rows = _for_rows(epsilon, policy.delta, 2 if likely_ids is None else likely_ids[1])
         yield _describe_protection(spec) or of_rows
     if reads_own_data:
         yield from _about_own_items(examples, epsilon)
-    elif read.test_by == "position" or (read.test_last and (epsilon or read.person_column)):
+    elif read.test_by == "position" or (read.test_last and (epsilon or read.named_persons)):
         setting = "test_last = true" if read.test_last else 'test_by = "position"'
-        both = ", and a person may be in both sets" if read.person_column else ""
+        both = ", and a person may be in both sets" if read.named_persons else ""
         lack = ". The budget does not cover how one row moves others" if epsilon else ""
         yield f"With {setting}, new rows move others between the training and the test set{both}{lack}"
-    elif examples is not None and not read.test_last and read.person_column is None:
+    elif examples is not None and not read.test_last and read.named_persons is None:
         yield from _about_equal_inputs(examples)
     # These two notes concern training without DP-SGD, in which no noise hides the examples of a batch.
     if epsilon is None and rules.order == "seed":

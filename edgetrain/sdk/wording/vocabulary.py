@@ -80,9 +80,13 @@ CALLS: Final[Mapping[Role, Mapping[str, str]]] = {
     },
     "site": {
         **_name_methods("site", "site", "check deploy join serve log pause resume approve approvals key peer confirm"),
+        **_name_methods("site", "site", "forget-training"),
         "site new": "edgetrain.new_site({})",
     },
-    "device": {"device confirm": "edgetrain.confirm_device({})"},
+    "device": {
+        "device confirm": "edgetrain.confirm_device({})",
+        "device forget-training": "edgetrain.forget_device_training({})",
+    },
 }
 #: The operator's options that are neither a run's nor the data's, and that messages of other calls name.
 SHARED: Final = {
