@@ -183,6 +183,7 @@ class ClassFolders(RecordingSource):
         found = Recordings(ordered, self._number_classes(ordered), measures, self._hold_out, has_owners=self.has_owners)
         if self._finds_sources:
             found.find_sources()
+        self.tests_latest = bool(found.is_cut.any())
         end = 0
         for client, files in sorted(self._by_client.items()):
             rows = np.arange(end, end := end + len(files))

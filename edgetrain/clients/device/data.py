@@ -51,8 +51,8 @@ from edgetrain.notes import has_code
 
 # The name of the one client to which the readers assign all examples.
 OWNER: Final = "device"
-#: Images are in memory twice while some are held out, or their folder is read again.
-COPIES: Final = 2
+#: Images are in memory undivided and divided, and once more while their folder is read.
+COPIES: Final = 3
 #: The beginning of the notes that say why no test set is held out.
 NO_METRICS: Final = "No metrics are sent, and all examples are trained on"
 #: Endings of files that are most likely meant for our own readers. An error about a folder with such a file gets no
@@ -297,6 +297,9 @@ class DataFolder:
                 return read_opened_examples(folder, division.spec, self._settings, self._words)
         except NothingToTrain as error:
             return str(error)
+        finally:
+            # The cache would otherwise keep this reading's images as a further copy.
+            self._decoded.begin_reading()
 
     def _for_run(self, whole: ClientExamples, divided: ClientExamples, least_tests: int | None) -> ClientExamples:
         """Return the `divided` examples if the run needs a test set and theirs is large enough, or else the `whole`."""

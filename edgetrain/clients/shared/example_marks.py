@@ -40,6 +40,9 @@ class Marks:
         self._are_images = self.are_files and find_kind(division.spec).is_baseline
         # Whoever asks for the latest examples, or for a forecast, tests on the same people again.
         self._divides_sources = division.settings.test_last or (self.are_windows and examples.tests_latest)
+        #: The column whose ids have one side each.
+        self.id_column = None if self._divides_sources else examples.id_column
+        self._encoding = division.encoding
 
     @cached_property
     def _inputs(self) -> Keys:
@@ -74,7 +77,7 @@ class Marks:
         Such a key may be of silence, of a frequent combination of a few categories, or of a person of whom the owner
         tests the latest visits. Equal images, however, are copies, and equal rows may be of two ids.
         """
-        is_strict = self._are_images or self.examples.id_column is not None
+        is_strict = self._are_images or self.id_column is not None
         kinds = [keys for keys in self.keys if (self._divides_sources if keys is self._sources else not is_strict)]
         return np.concatenate([self._inputs[:0], *map(self._find_on_both_sides, kinds)])
 
@@ -87,15 +90,18 @@ class Marks:
         # Two people may have equal rows, so only their ids count if the chapter has these.
         if present.has_ids_of(chapter.division) and self._sources is not None:
             kinds = [self._sources]
-        found = [
-            np.where(np.isin(keys, present._divided), UNSEEN, look_up(keys, chapter.keys, chapter.states))
-            for keys in kinds
-        ]
+        found = []
+        for keys in kinds:
+            states = look_up(keys, chapter.keys, chapter.states)
+            # Under another encoding, a file that is cut in two may have been cut elsewhere.
+            if keys is self._sources or chapter.division.encoding == present._encoding:
+                states = np.where(np.isin(keys, present._divided), UNSEEN, states)
+            found.append(states)
         return np.asarray(np.min(found, axis=0))
 
     def has_ids_of(self, division: Division) -> bool:
         """Return whether the sources are the ids in the same column as under a division."""
-        return division.id_column is not None and division.id_column == self.examples.id_column
+        return division.id_column is not None and division.id_column == self.id_column
 
     def carry_over(self, other: "Marks", states: Array) -> Array:
         """Return for each example the lowest of the `states` of the examples of `other` that share a place with it."""

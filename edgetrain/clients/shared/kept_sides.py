@@ -28,6 +28,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts.sites.divisions import Division, UnrecordedTraining
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.datasets.own_reading import FOR_METRICS
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.runtime.own_data import OwnData
@@ -117,11 +118,11 @@ class KeptSides:
         # Such a trainer loads its data by itself, and gives us none to divide.
         if division.spec.counts_own_data:
             return Divided(drawn)
-        found = {"id_column": drawn.id_column, "tests_latest": drawn.tests_latest or division.settings.test_last}
+        marks = Marks(drawn, division)
+        found = {"id_column": marks.id_column, "tests_latest": drawn.tests_latest or division.settings.test_last}
         division = division.model_copy(update=found)
         record = read_record(self._store, self._task)
         self._known = [file.key for file in record.files]
-        marks = Marks(drawn, division)
         known = record if record.files or record.is_lost else _assume_record(self._past(), division, marks)
         tracer = _Tracer(marks, division, read)
         states = tracer.trace(known)
@@ -146,6 +147,10 @@ class KeptSides:
         why = "they or their sources are trained on"
         if is_unsure:
             why = "it is unknown which have trained before, since the files have changed or the record is incomplete"
+        if is_unsure and isinstance(examples.x, OwnData):
+            why = (
+                f"the files have changed, and with them perhaps the numbers of the items (to avoid this, {FOR_METRICS})"
+            )
         kept = f"Examples keep their sides. The test set has {len(examples.test_x):,}"
         if trained:
             kept += f", and {trained:,} others are not tested, because {why}"

@@ -89,6 +89,11 @@ class WindowSides:
         self._stretches += len(np.unique(sources[is_long]))
         return tested, sources
 
+    @property
+    def tests_latest(self) -> bool:
+        """Whether a recording is tested on its later windows."""
+        return self._stretches > 0
+
     def describe(self, id_column: str | None) -> list[Note]:
         """Return the line that says what `divide` has done, if it was called."""
         together = f"Windows with the same {id_column}" if id_column else "Windows of one log"

@@ -250,6 +250,10 @@ class LogSource(RecordingSource):
                     comparison.add(ids[name], [(one.file, one.x) for one in by_name[name]])
                 yield from self._make_parts(ids[name], by_name.pop(name), remarks)
         self.notes = [*comparison.list_sentences(), *remarks.sentences(), *self._window_sides.describe(self._id_column)]
+        self.tests_latest |= self._window_sides.tests_latest
+        # Wherever a recording is cut, its stretches are the sources in place of its id.
+        is_drawn = bool(self._hold_out.share) and not (self._hold_out.last or self.has_own_test)
+        self.id_column = self._id_column if is_drawn and not self.tests_latest else None
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
         """Yield the windows of all logs, and add what was skipped or irregular to the remarks.

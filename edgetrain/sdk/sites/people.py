@@ -31,6 +31,10 @@ from edgetrain.models.runtime.own_data import OwnData, as_array
 
 #: A column of ids has more different values than this. With fewer it may name wards or doctors.
 FEW_IDS: Final = 10
+NOT_SEARCHED: Final = (
+    "Under a budget, sources are found only by a column's name, since one person's data must not move another's. "
+    "So one person may be in both sets, which flatters the metrics: set person_column, or split the files yourself"
+)
 
 
 def notes_on_people(
@@ -50,13 +54,15 @@ def notes_on_people(
     noun = name_example(spec)
     # A trainer with its own `read` returns items that Edgetrain cannot look into, so no column is searched.
     reads_own_data = spec is not None and spec.reads_own_data
-    likely_ids = None if read.named_persons is not None or reads_own_data else _likely_ids(folder, rules, spec)
+    likely_ids = None if read.person_column is not None or reads_own_data else _likely_ids(folder, rules, spec)
     if likely_ids is not None:
         yield (
             f"The column {likely_ids[0]} looks like a person's id, and one id has {likely_ids[1]:,} rows. "
             f'If it is, write person_column = "{likely_ids[0]}" among the settings for reading: '
             f"the rules now count {noun or 'row'}s, not people"
         )
+    if epsilon is not None and read.person_column is None and _may_share_people(examples, likely_ids is not None):
+        yield NOT_SEARCHED
     if epsilon is not None and read.named_persons is None:
         # Without a column of ids, the sentence uses a person with two rows as its example.
         of_rows = _for_rows(epsilon, policy.delta, 2 if likely_ids is None else likely_ids[1])
@@ -67,8 +73,8 @@ def notes_on_people(
         setting = "test_last = true" if read.test_last else 'test_by = "position"'
         both = ", and a person may be in both sets" if read.named_persons else ""
         lack = ". The budget does not cover how one row moves others" if epsilon else ""
-        yield f"With {setting}, new rows move others between the training and the test set{both}{lack}"
-    elif examples is not None and not read.test_last and read.named_persons is None:
+        yield f"With {setting}, new rows move others from the test set to the training set{both}{lack}"
+    elif examples is not None and not read.test_last and examples.sources is None:
         yield from _about_equal_inputs(examples)
     # These two notes concern training without DP-SGD, in which no noise hides the examples of a batch.
     if epsilon is None and rules.order == "seed":
@@ -79,6 +85,14 @@ def notes_on_people(
     # A site accepts batches below `min_group` if the approved task itself has such a batch size.
     elif epsilon is None and spec is not None and get_min_batch_size(rules, spec) < rules.min_group:
         yield f"The task trains on batches of {spec.client.batch_size}, so an update may show a group below min_group"
+
+
+def _may_share_people(examples: ClientExamples | None, has_ids: bool) -> bool:
+    """Return whether single examples are drawn, although they are files, windows, or rows that seem to have ids."""
+    if examples is None or examples.files is None or examples.sources is not None or examples.has_own_test:
+        return False
+    are_rows = examples.is_from_arrays or (examples.lines is not None and examples.lines.dtype != object)
+    return has_ids or not are_rows
 
 
 def _describe_protection(spec: TaskSpec | None) -> str | None:
@@ -105,10 +119,7 @@ def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> 
     # `numbers` has the positions of the training items if these are a subset of what `read` returns.
     if examples is not None and isinstance(examples.x, OwnData) and examples.x.numbers is not None:
         lack = ". The budget does not cover how one item moves others" if epsilon else ""
-        yield (
-            "Items are held out by their number, so a new one in the middle moves others between training and "
-            f"test set{lack}"
-        )
+        yield (f"Items are held out by their number, so no metrics are shared once the files have changed{lack}")
 
 
 def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:

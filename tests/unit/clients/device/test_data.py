@@ -6,10 +6,9 @@ from PIL import Image
 
 from edgetrain import limits
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.shared.data import read_opened_examples
+from edgetrain.clients.shared.data import read_examples, read_opened_examples
 from edgetrain.contracts import SiteData, TensorSpec
 from edgetrain.datasets.boxes import images
-from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.datasets.images import class_folders
 from edgetrain.errors import DataFileInvalid
 from tests.helpers.data_kinds import EXPECTED, KINDS, make_image, pairs
@@ -163,15 +162,16 @@ def test_only_new_and_changed_images_are_decoded(tmp_path, monkeypatch, kind, re
     assert (pairs((read.x, read.y["y"])), len(calls)) == ([*EXPECTED[1:], (120, 0), (140, 0)], 14)
 
 
-def test_images_in_classes_are_held_out_as_they_were_in_float32_and_have_to_fit(tmp_path, monkeypatch):
+def test_images_in_classes_are_held_out_as_at_a_site_and_have_to_fit(tmp_path, monkeypatch):
     x = np.random.default_rng(0).integers(0, 256, (40, 2, 2, 3), np.uint8)
     (tmp_path / "yes").mkdir()
     for number, pixels in enumerate(x):
         Image.fromarray(pixels).save(tmp_path / "yes" / f"{number:02}.png")
     read = DataFolder(tmp_path, print).examples(task(2, 2, 3), 1)
     assert read.test_x.dtype == np.uint8
-    np.testing.assert_array_equal(read.test_x, x[StableHoldOut(0.2).mark_tests("device", x.astype(np.float32))])
-    monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: 2 * x.size - 1)
+    np.testing.assert_array_equal(read.test_x, read_examples(tmp_path, task(2, 2, 3), "north", SiteData()).test_x)
+    assert 0 < len(read.test_x) < 20
+    monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: 3 * x.size - 1)
     with pytest.raises(DataFileInvalid, match="has 40 images: expected at most 39"):
         DataFolder(tmp_path, print).examples(task(2, 2, 3))
 

@@ -52,7 +52,7 @@ def small_bounds(monkeypatch):
     monkeypatch.setattr("edgetrain.clients.device.answered.SPARE_LINES", -FEW)
     monkeypatch.setattr("edgetrain.clients.device.keeping.Scenes", partial(Scenes, most=FEW))
     monkeypatch.setattr("tests.helpers.devices.machines.Queue", partial(Queue, images=FEW))
-    monkeypatch.setattr("edgetrain.clients.device.trained_examples.MAX_ABSENT", FEW)
+    monkeypatch.setattr("edgetrain.clients.shared.kept_sides.MAX_ABSENT", FEW)
     monkeypatch.setattr(os, "fsync", lambda _: None)
 
 

@@ -101,8 +101,16 @@ def fill_disk(client: Client, patch: pytest.MonkeyPatch, room: int) -> None:
     watch(client, patch, lambda name: full() if name == "file" and next(files) >= room else None)
 
 
-#: Three downloads, the result, the opening balance, its place, and the charge.
-@pytest.mark.parametrize("room", range(7))
+@pytest.mark.parametrize("room", range(6))
+def test_nothing_trains_unless_the_record_of_the_examples_can_be_stored(client: Client, monkeypatch, room: int):
+    fill_disk(client, monkeypatch, room)
+    done = client.start().take_part(client.cloud.open_round())
+    assert (done.state, client.cloud.offers) == ("refused", [])
+    assert "(No space left on device), so nothing was sent" in done.reason
+
+
+#: After three downloads and the record's three files: the result, the opening balance, its place, and the charge.
+@pytest.mark.parametrize("room", range(6, 10))
 def test_with_a_full_disk_nothing_leaves_uncharged_and_nothing_is_lost(client: Client, room: int):
     ticket = client.cloud.open_round(**KEPT)
     with pytest.MonkeyPatch.context() as patch:
@@ -116,8 +124,9 @@ def test_with_a_full_disk_nothing_leaves_uncharged_and_nothing_is_lost(client: C
 
 
 def test_a_device_without_a_ledger_trains_with_a_full_disk(client: Client, monkeypatch):
+    client.start().take_part(client.cloud.open_round())
     fill_disk(client, monkeypatch, 0)
-    assert client.start().take_part(client.cloud.open_round()).state == "counted"
+    assert client.start().take_part(client.cloud.open_round(2)).state == "counted"
 
 
 def test_no_update_leaves_if_its_state_cannot_be_stored(client: Client, monkeypatch):

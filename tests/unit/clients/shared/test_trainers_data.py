@@ -44,19 +44,23 @@ def test_a_site_trains_on_all_but_its_test_set_and_reads_changed_files_anew(clie
     trained = np.flatnonzero(~HELD)
     assert site.turn(1, **work.terms())
     assert work.sent() == (len(trained), round(trained.mean(), 3))
-    (work.data / f"{trained[0]:04}.txt").write_text(str(trained[0] + len(trained)))
     assert site.turn(2, **work.terms())
-    assert work.sent() == (len(trained), round(trained.mean() + 1, 3))
+    assert work.sent() == (len(trained), round(trained.mean(), 3))
+    (work.data / "0000.txt").write_text("60")
+    assert site.turn(3, **work.terms())
+    assert work.sent() == (60, 30.5), "the items may have other numbers now, so none is known to be untrained"
 
 
 def test_a_device_holds_out_items_only_if_it_measures(client: Client) -> None:
     work = Work(client)
     device = work.device()
     asked = Measuring(work="train", run_id="run", round=2, wants_metrics=True, least_examples=2)
-    done = device.take_part(client.cloud.open_round(1, **work.terms()))
-    assert (done.tested, work.sent()) == (0, (60, 29.5))
     done = device.take_part(client.cloud.open_round(2, **work.terms(measuring=asked)))
     assert (done.tested, work.sent()) == (HELD.sum(), ((~HELD).sum(), round(np.flatnonzero(~HELD).mean(), 3)))
+    done = device.take_part(client.cloud.open_round(3, **work.terms()))
+    assert (done.tested, work.sent()) == (0, (60, 29.5))
+    done = device.take_part(client.cloud.open_round(4, **work.terms(measuring=asked.model_copy(update={"round": 4}))))
+    assert (done.tested, work.sent()) == (0, (60, 29.5)), "all have trained by now"
 
 
 def test_a_device_reads_anew_and_outlasts_a_file_that_is_incomplete(client: Client) -> None:

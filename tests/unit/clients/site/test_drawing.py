@@ -72,7 +72,7 @@ def test_two_runs_that_differ_in_their_seed_show_no_row(north: PlayedSite, order
     north.operator.begin(client={"batch_size": 119, "steps": 2})
     north.operator.open()
     asked, base = read_order(north.store, north.courier.ask(north.policy, RUN).attempt)
-    examples = north.worker._examples_of(asked, north.policy.tasks["toy"], north.program, (north.folder, ""), [])
+    examples = north.worker._divide(north.policy, asked, north.program, (north.folder, ""), []).examples
 
     def update(seed: int):
         model = asked.model.model_copy(update={"terms": asked.model.terms.model_copy(update={"seed": seed})})

@@ -272,7 +272,7 @@ def test_a_server_deletes_old_work_and_nothing_else(operator: Operator):
     sweep(north.store, limits.SITE_WORK_DAYS * 86_400)
     assert any(north.store.keys(layout.OUTBOX))
     sweep(north.store, limits.SITE_WORK_DAYS * 86_400 + 1)
-    assert {key.partition("/")[0] for key in north.store.keys("")} - {"notes"} == {"identity", "audit"}
+    assert {key.partition("/")[0] for key in north.store.keys("")} - {"notes"} == {"identity", "audit", "client-state"}
 
 
 def test_a_site_names_its_version_when_it_fetches_work(operator: Operator):
