@@ -8,7 +8,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 import soundfile
-from edgetrain.inputs.sound.spec import Sound
 from PIL import Image
 
 from edgetrain import forget_device_training
@@ -19,10 +18,12 @@ from edgetrain.clients.shared import kept_sides, layout
 from edgetrain.clients.shared.data import choose_division, divide_site_examples, read_examples
 from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.side_record import forget_training, read_record
-from edgetrain.contracts import INPUT_KIND, LABEL_COLUMN, SOURCES, SiteData, TensorSpec
+from edgetrain.contracts import LABEL_COLUMN, SOURCES, TABLE_COLUMNS, SiteData, TensorSpec
 from edgetrain.contracts.sites.divisions import UnrecordedTraining
+from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import TicketDeclined, UsageError
+from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.storage.folder import DurableFolder
 from edgetrain.tables import Category, Columns, Number
@@ -85,9 +86,8 @@ def write_table(path, numbers, names="abck", **further):
 
 def describe(*columns):
     encoding = Columns(*(Number(one) if isinstance(one, str) else one for one in columns))
-    return spec_of(
-        edited(CLASSES, columns=encoding, label_column="label", x=TensorSpec(name="x", shape=(encoding.width,)))
-    )
+    spec = spec_of(edited(CLASSES, x=TensorSpec(name="x", shape=(encoding.width,))))
+    return spec.model_copy(update={"preprocessing": {TABLE_COLUMNS: encoding.to_json(), LABEL_COLUMN: "label"}})
 
 
 def sides(examples):
@@ -279,11 +279,13 @@ def test_rows_keep_the_sides_that_they_had_without_a_record(owner, is_private):
 def test_patients_whose_rows_were_divided_are_not_tested_but_new_ones_are(owner):
     write_visits(owner, 100)
     owner.have_trained_without_record(FIRST)
-    assert_untested(owner, owner.train(FIRST), "they or their sources are trained on")
+    untrained = owner.train(FIRST)
+    assert len(untrained.test_x) == 4, "all rows of one patient were held out"
+    assert untrained.notes[-1].endswith("forget-training toy`")
     write_visits(owner, 200)
     examples = owner.train(FIRST)
     assert len(examples.test_x) > 40
-    assert examples.test_lines.min() >= 402
+    assert {*examples.test_lines[examples.test_lines < 402]} == {*untrained.test_lines}
 
 
 def test_a_site_whose_earlier_task_is_unknown_tests_on_none_of_its_rows(tmp_path):
@@ -389,7 +391,7 @@ def test_sounds_keep_their_sides_with_another_window_and_share(owner):
         (folder := owner.data / CLASSES[number % 2]).mkdir(exist_ok=True)
         soundfile.write(folder / f"{number}.wav", rng.normal(0, 0.1, 12_000), 16_000)
     before = owner.train(describe_input(Sound(window=8000, hop=4000)), least_tests=1)
-    after = owner.train(describe_input(Sound(window=4000, hop=4000)), least_tests=1, test_share=0.6)
+    after = owner.train(describe_input(Sound(window=10_000, hop=2000)), least_tests=1, test_share=0.6)
     assert {*after.test_files} == {*before.test_files} != set()
 
 
@@ -411,7 +413,7 @@ def test_an_invalid_file_does_not_make_a_device_train_on_its_test_set(tmp_path):
     measuring, other = DataFolder(tmp_path, len), DataFolder(tmp_path, len)
     before = sides(measuring.examples(FIRST, 5))
     other.examples(FIRST)
-    (tmp_path / "b.csv").write_text("a,b,k,label\ntorn")
+    (tmp_path / "b.csv").write_text("a,b,k,label\n1,torn,x,no")
     for data in (measuring, other):
         data.refresh()
     assert sides(measuring.examples(FIRST, 5)) == before
