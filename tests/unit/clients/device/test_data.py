@@ -86,7 +86,7 @@ def test_classes_of_boxes_are_matched_by_their_names(tmp_path):
 def test_images_that_do_not_fit_into_the_memory_are_refused_before_they_are_decoded(tmp_path, monkeypatch):
     KINDS["yolo"].write(tmp_path)
     spec = site_data.spec_of(KINDS["yolo"].task)
-    needed = 2 * len(EXPECTED) * spec.x.size
+    needed = 3 * len(EXPECTED) * spec.x.size
     monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: needed)
     assert len(DataFolder(tmp_path, print).examples(spec).x) == len(EXPECTED)
     monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: needed - 1)
