@@ -19,12 +19,14 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
 from edgetrain.models.runtime.frozen import Measured
+from edgetrain.sdk.data.task_data import make_current
 from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
 from edgetrain.server.comparison.facts import Scores
 from edgetrain.server.comparison.gate import decide_going_live
+from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
@@ -272,13 +274,38 @@ def test_an_execution_that_names_anothers_training_does_not_end_it(central, erro
     assert central.stores.runs.find(keys.training_file("first", keys.OUTCOME_FILE)) is None
 
 
+def test_examples_that_the_live_version_knows_do_not_count_and_too_many_leave_it_to_a_person(central, models):
+    whole = trained(central, models["trained"])
+    registered(central)
+    make_live(central)
+    data = central.stores.data
+    index = read_index(data, "digits")
+
+    def import_again(name, known):
+        changes = {"dataset_id": name, "trained_tests": {index.dataset_id: f"{2**known - 1:x}"}}
+        make_current(data, write_index(data, index.model_copy(update=changes)))
+
+    import_again("half", known := index.test_examples // 2)
+    half = trained(central, models["trained"], "second")
+    assert half.quality.examples == whole.quality.examples - known
+    assert half.live_metrics == half.metrics != whole.metrics
+    assert min(example.row for example in half.quality.worst) >= known
+    import_again("all", index.test_examples - 1)
+    alone = trained(central, models["trained"], "third")
+    assert (alone.metrics, alone.live_metrics, alone.needs_person) == (whole.metrics, None, True)
+    assert "version 1 has trained on" in alone.why
+    with pytest.raises(InvalidRunInput, match="start afresh with `edgetrain train --task digits`"):
+        central.start("fourth", base_version=1)
+
+
 @pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
     spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
     measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
-    monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_: measured)
+    monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_, **__: measured)
     monkeypatch.setattr(
-        "edgetrain.server.central.score_model._read_examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
+        "edgetrain.server.central.score_model._read_examples",
+        lambda *_: (None, {"y": np.float32([[[0, 0, 0, 1, 1, 0]]])}),
     )
     monkeypatch.setattr("edgetrain.server.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
