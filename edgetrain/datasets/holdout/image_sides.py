@@ -29,11 +29,9 @@ from edgetrain.datasets.holdout.overlap import describe_shared
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import Sources, draw_sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
-from edgetrain.errors import PictureInvalid
 from edgetrain.inputs.images.copies import (
-    THUMBNAIL_BYTES,
     Fingerprint,
-    fingerprint_file,
+    fingerprint_stored,
     group_copies,
     read_brightness,
 )
@@ -66,16 +64,8 @@ class OwnedImage(NamedTuple):
 
 
 def identify_file(body: bytes) -> tuple[int, Fingerprint]:
-    """Return an image's key and fingerprint.
-
-    A damaged file, which its reader reports, is a copy only of the same bytes.
-    """
-    key = int(hash_contents([body])[0])
-    try:
-        return key, fingerprint_file(body)
-    except PictureInvalid:
-        # A fingerprint is a hash and a thumbnail. A thumbnail of zeros has no contrast, so it matches no other.
-        return key, key.to_bytes(8) + bytes(THUMBNAIL_BYTES)
+    """Return an image's key and fingerprint."""
+    return int(hash_contents([body])[0]), fingerprint_stored(body)
 
 
 class _SurveyedImage(NamedTuple):

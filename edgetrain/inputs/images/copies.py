@@ -22,6 +22,7 @@ import numpy as np
 import numpy.typing as npt
 from PIL import Image
 
+from edgetrain.errors import PictureInvalid
 from edgetrain.inputs.images.decoding import ImageFile, read_thumbnail
 
 #: A hash of the pixels, then the thumbnail's brightness and its two planes of colour: `FINGERPRINT_BYTES` in all.
@@ -56,6 +57,15 @@ def fingerprint_file(file: ImageFile) -> Fingerprint:
         PictureInvalid: it cannot be read.
     """
     return fingerprint_pixels(read_thumbnail(file, READ_SIDE))
+
+
+def fingerprint_stored(body: bytes) -> Fingerprint:
+    """Return the fingerprint of a file that may be damaged. Its reader reports that. Only equal bytes are a copy."""
+    try:
+        return fingerprint_file(body)
+    except PictureInvalid:
+        # A thumbnail of zeros has no contrast, so it matches no other.
+        return hashlib.sha256(body).digest()[:HASH_BYTES] + bytes(THUMBNAIL_BYTES)
 
 
 def fingerprint_pixels(pixels: npt.NDArray[Any]) -> Fingerprint:

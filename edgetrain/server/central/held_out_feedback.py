@@ -11,7 +11,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.contracts import SOURCES, Feedback
-from edgetrain.inputs.images.copies import HASH_BYTES, SIDE, find_lookalikes, fingerprint_file
+from edgetrain.inputs.images.copies import HASH_BYTES, SIDE, find_lookalikes, fingerprint_stored
 from edgetrain.inputs.images.similar_images import pair_similar
 from edgetrain.storage.base import ObjectStore
 
@@ -27,8 +27,8 @@ def find_held_out(
     """
     prefix = keys.images_prefix(new[0].task)
     with ThreadPoolExecutor(DOWNLOADS, thread_name_prefix="thumbnails") as pool:
-        sent = [*pool.map(lambda entry: fingerprint_file(read(entry)), new)]
-        held = [*pool.map(lambda image: fingerprint_file(data.get(prefix + image["file_name"])), images)]
+        sent = [*pool.map(lambda entry: fingerprint_stored(read(entry)), new)]
+        held = [*pool.map(lambda image: fingerprint_stored(data.get(prefix + image["file_name"])), images)]
     is_held_out = find_lookalikes(sent, held)
     if any(SOURCES in image for image in images):
         brightness = np.stack([np.frombuffer(one, np.uint8, SIDE**2, HASH_BYTES) for one in (*sent, *held)])

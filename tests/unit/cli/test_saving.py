@@ -169,6 +169,7 @@ def test_a_trainer_is_saved_later_and_its_folder_needs_its_file_only_to_export(m
     data = {"a": (X[:10], Y[:10]), "b": (X[10:], Y[10:])}
     edgetrain.simulate("toy.py", data=data, rounds=2, processes=1, progress=False).save("kept")
     np.savez("test.npz", x=X, y=Y)
+    Path("kept-examples.hashes").unlink()  # with them, the training examples would not count
     assert edgetrain.evaluate("kept", "test.npz").metrics["accuracy"] == 0.5
     with pytest.raises(UsageError, match="name its file with task="):
         edgetrain.export("kept", format="onnx")

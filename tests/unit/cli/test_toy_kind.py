@@ -6,6 +6,7 @@ In a `.beads` file, every `length` bytes are an example.
 import base64
 import io
 import json
+import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -185,6 +186,9 @@ def test_it_is_simulated_and_measured_and_answers_files_requests_and_streams(run
     run("simulate --task shades --data strings --rounds 8 --no-baselines --cores 1 --out result")
     lines = run("predict result day.beads").splitlines()
     assert [line.split(",")[:3] for line in lines[1:]] == [[*map(str, answer)] for answer in ANSWERS]
+    assert "has trained on 68 of these 80" in edgetrain_("evaluate", "result", "--data", "strings").sentence
+    shutil.rmtree("result/data")  # nothing shows any longer what it has trained on
+    Path("result-examples.hashes").unlink()
     measured = json.loads(run("evaluate result --data strings --json"))
     assert (measured["examples"], measured["metrics"]["accuracy"]) == (80, 1)
     predictor = Predictor(next(Path("result").rglob("self_test.json")).parent)

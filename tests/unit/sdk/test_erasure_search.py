@@ -162,7 +162,7 @@ def find_marks(federation):
     return {key for key, versions in stored.items() if any(has_mark(key, body) for body in versions)}
 
 
-def measure_constant(_folder, spec, x, y, clients=(), _classes=None, owners=()):
+def measure_constant(_folder, spec, x, y, clients=(), _classes=None, owners=(), **_):
     """Measure a model that always gives its first class, one number, or no box."""
     metrics = {spec.metrics[0]: 0.5}
     if spec.kind == "detection":

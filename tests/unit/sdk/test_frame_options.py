@@ -47,6 +47,7 @@ CASES = {
     "alpha": Case(0.5, others={"clients": 3, **TREES}),
     "test_share": Case(0.4),
     "test_last": Case(True),
+    "sources": Case("home", OWNED),
     "test_clients": Case(["south"]),
     "label_column": Case("size"),
     "learn": Case("numbers"),
@@ -218,6 +219,7 @@ def test_a_log_without_times_is_measured_and_predicted_by_its_rate(tmp_path, mon
     assert result.predict(untimed, rate="1/1h").values == pytest.approx(expected)
     assert result.predict(indexed).values == pytest.approx(expected)
     LOG.to_csv("log.csv", index=False)
+    Path("model-examples.hashes").unlink()  # with them, the training examples would not count
     metrics = edgetrain.evaluate("model", "log.csv").metrics
     assert edgetrain.evaluate("model", untimed, rate="1/1h").metrics == pytest.approx(metrics)
     assert edgetrain.evaluate("model", indexed).metrics == pytest.approx(metrics)

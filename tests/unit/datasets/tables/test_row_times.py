@@ -120,5 +120,5 @@ def test_a_reading_that_occurs_twice_is_a_copy(tmp_path):
     write_table(tmp_path / "b.csv", ROWS[:40])
     index = import_clients(memory_federation(), TASK, table_source(TASK, tmp_path, LAST))
     assert "Copies of other examples, each kept with its original in training or test: 40" in index.notes
-    assert "copies of 4 of the 16 test examples" in index.caveats[0]
+    assert "Test examples that do not count, because copies of them train: 4 of 16" in index.notes
     assert not index.has_recurring_inputs
