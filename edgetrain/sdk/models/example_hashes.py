@@ -69,7 +69,7 @@ class ExampleHashes:
         except (SafetensorError, KeyError, DataInvalid) as error:
             raise DataInvalid(f"{file} is damaged: save the simulation again, or delete that file") from error
 
-    def save(self, folder: Path) -> None:
+    def write_beside(self, folder: Path) -> None:
         """Write the file for the model in a folder, which only its owner may read. Raises `UsageError` if it cannot."""
         bodies = {CLIENT + part.client: part.encode() for part in self.parts}
         bodies |= {"index": self.index.model_dump_json().encode(), "weights": self.weights}

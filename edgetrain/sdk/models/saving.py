@@ -117,7 +117,7 @@ def save_hashes(source: ModelSource, folder: Path) -> None:
     """Write the hashes of a simulation's examples beside its folder. A failure is only noted: the model is saved."""
     if source.hashes is not None and source.client is None:
         try:
-            source.hashes.save(folder)
+            source.hashes.write_beside(folder)
         except UsageError as error:
             source.note(f"A deployment will not know what the model has trained on, because {error}.")
 

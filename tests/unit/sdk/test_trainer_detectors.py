@@ -1,5 +1,6 @@
 """A trainer that is a detector: in a simulation, on files, and as an exported graph."""
 
+import shutil
 from contextlib import chdir
 from pathlib import Path
 
@@ -23,6 +24,9 @@ def simulate(folder: Path, source: str) -> edgetrain.Result:
 
 def test_it_gets_ap_a_threshold_and_a_verdict_by_every_way(tmp_path):
     result = simulate(tmp_path, DETECTOR)
+    # Without these, nothing shows that the files were trained on.
+    (tmp_path / "run-examples.hashes").unlink()
+    shutil.rmtree(tmp_path / "run" / "data")
     with chdir(tmp_path):
         on_files = edgetrain.evaluate("run", "data")
     assert [result.history["ap50"][-1], on_files.metrics["ap50"]] == pytest.approx([67 / 101] * 2)  # 10 of 15 objects

@@ -3,18 +3,21 @@
 import hashlib
 import io
 import json
+from types import SimpleNamespace
 
+import numpy as np
 import pytest
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, DatasetPointer, Feedback
+from edgetrain.contracts import SOURCES, DataIndex, DatasetPointer, Feedback
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import InvalidRunInput
 from edgetrain.sdk.data.client_data import import_clients
+from edgetrain.server.central.held_out_feedback import find_held_out
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation
 
@@ -143,6 +146,22 @@ def test_feedback_on_a_test_image_is_not_trained_on(detection, encoding):
     detection.start(task="detection", min_feedback=1)
     assert [image["feedback"] for image in trained_on(detection)["images"] if "feedback" in image] == ["f1"]
     assert current(detection).source["feedback"]["held_out"] == 1
+
+
+@pytest.mark.parametrize("has_sources", [True, False])
+def test_another_frame_of_a_test_clip_is_held_out_if_the_import_has_sources(has_sources):
+    def film(clip, step):
+        blocks = np.random.default_rng(clip).integers(30, 200, (6, 6, 3), np.uint8)
+        scene = Image.fromarray(blocks).resize((80, 80), Image.Resampling.BICUBIC)
+        scene.crop((2 * step, step, 2 * step + 64, step + 64)).save(file := io.BytesIO(), "JPEG")
+        return file.getvalue()
+
+    data = memory_federation().data
+    images = [{"file_name": f"{clip}.jpg", **({SOURCES: clip} if has_sources else {})} for clip in range(20)]
+    for clip, image in enumerate(images):
+        data.put(keys.images_prefix("detection") + image["file_name"], film(clip, 0))
+    sent = [SimpleNamespace(task="detection", sha256=clip) for clip in (3, 8, 30, 31)]
+    assert find_held_out(data, images, sent, lambda one: film(one.sha256, 1)) == ({3, 8} if has_sources else set())
 
 
 def test_an_image_of_the_data_is_corrected_and_unknown_classes_are_left_out(detection):
