@@ -90,6 +90,15 @@ TestRecent = Annotated[
     int | None,
     typer.Option(metavar="N", help="Measure models only on the newest N test examples.", show_default=False),
 ]
+Sources = Annotated[
+    str | None,
+    typer.Option(
+        metavar="COLUMN|none",
+        help="The column that says whose each row is, so that none of them trains if one is tested; "
+        "or `none` to test on single examples.",
+        show_default="ids, order and similar images are recognised",
+    ),
+]
 NoMetrics = Annotated[
     bool,
     typer.Option(
@@ -108,6 +117,7 @@ class Permissions(NamedTuple):
     allow_code: list[str] | None
     no_metrics: bool
     test_recent: int | None
+    sources: str | None
 
 
 def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str) -> tuple[Path, "Terms"]:
@@ -132,7 +142,7 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
     from edgetrain.clients.device.allowed_code import identify_code
     from edgetrain.clients.device.terms import terms_of_options
 
-    policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent = allowed
+    policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources = allowed
     # Each of `codes` has the hash of an allowed file, which is not executed here.
     codes = [identify_code(file_or_hash) for file_or_hash in allow_code or ()]
     # This call also validates the options. With a policy, its result is not used.
@@ -144,6 +154,7 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
         codes=tuple(code.sha256 for code in codes),
         no_metrics=no_metrics,
         test_recent=test_recent,
+        sources=sources,
         # `may_read`: the file may be a trainer that reads the data folder itself, instead of getting arrays.
         takes_arrays=not any(code.may_read for code in codes),
     )
@@ -157,6 +168,8 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
             )
         if test_recent is not None:
             raise UsageError("--policy is given with --test-recent: expected test_recent in the policy")
+        if sources is not None:
+            raise UsageError("--policy is given with --sources: expected person_column in the policy")
         return terms_of_policy(policy, task, data, no_metrics=no_metrics, option=option)
     if data is None:
         raise UsageError(f"{option} is missing: expected the folder with your examples")

@@ -28,6 +28,7 @@ from edgetrain.cli.device_options import (
     Permissions,
     Policy,
     Rounds,
+    Sources,
     TestRecent,
     choose_terms,
 )
@@ -149,6 +150,7 @@ def train(
     policy: Policy = None,
     no_metrics: NoMetrics = False,
     test_recent: TestRecent = None,
+    sources: Sources = None,
     api: Api = None,
     folder: Folder = None,
 ) -> None:
@@ -160,7 +162,7 @@ def train(
         raise UsageError("--once asks for work only once: leave out --every")
     # The terms are what the device's owner allows a run to do with the examples. They come from the single options or
     # from the policy's file, which may also name the folder in place of `--data`.
-    permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
+    permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources)
     data, terms = choose_terms(task, data, permissions, "--data")
     with (
         signals_interrupt(),

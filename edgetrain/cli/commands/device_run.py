@@ -27,6 +27,7 @@ from edgetrain.cli.device_options import (
     Permissions,
     Policy,
     Rounds,
+    Sources,
     TestRecent,
     choose_terms,
 )
@@ -212,6 +213,7 @@ def run(
     policy: Policy = None,
     no_metrics: NoMetrics = False,
     test_recent: TestRecent = None,
+    sources: Sources = None,
     options: DataOptions,
 ) -> None:
     """Run the newest model version, and print a line of JSON for each row, array, image or window.
@@ -263,7 +265,7 @@ def run(
         excluded=excluded,
     )
     keep_options = KeepOptions.parse(keep, keep_mb, camera or input_)
-    allowed = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
+    allowed = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources)
     day_seconds = round(parse_duration(count_every, "--count-every", at_least=1))
     sharing = None
     if share_counts:

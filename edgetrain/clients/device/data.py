@@ -35,6 +35,7 @@ from edgetrain.clients.shared.results import check_nothing_removed, hash_version
 from edgetrain.common.cores import limited_to
 from edgetrain.common.memory import usable_memory
 from edgetrain.common.recent import remember_recent
+from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
 from edgetrain.contracts.sites.divisions import Division
@@ -45,7 +46,7 @@ from edgetrain.datasets.opening import Folder, load_source_module
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import list_readers
-from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.models.runtime.programs import Program
 from edgetrain.notes import has_code
 
@@ -62,6 +63,8 @@ USUAL: Final = (".npz", ".csv")
 
 def as_in_a_policy(name: str, value: str) -> str:
     """Return how a message names a setting to an owner without a policy file: `totals = "skip" (in a --policy)`."""
+    if name in ("sources", "person_column"):
+        return as_flag("sources", value)
     return f"{format_as_setting(name, value)} (in a --policy)"
 
 
@@ -81,13 +84,12 @@ def open_undivided(path: Path, settings: SiteData, decoded: Decoded | None = Non
     return _open_divided(path, settings.model_copy(update={"test_share": 0.0}), None, decoded)
 
 
-def _has_drawn(read: ClientExamples) -> bool:
-    """Return whether some of the items of a trainer's `read` were held out by their numbers."""
-    return isinstance(read.x, OwnData) and read.x.numbers is not None
-
-
-def _all_items(x: Inputs) -> Inputs:
-    return replace(x, numbers=None) if isinstance(x, OwnData) else x
+def _undo_draw(read: ClientExamples) -> ClientExamples:
+    """Return all items of a trainer's `read` as training examples, if some were held out by their numbers."""
+    if not isinstance(read.x, OwnData) or read.x.numbers is None:
+        return read
+    whole = replace(read.x, numbers=None)
+    return replace(read, x=whole, test_x=whole[:0])
 
 
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
@@ -127,6 +129,7 @@ class DataFolder:
         say: Callable[[str], None],
         settings: SiteData | None = None,
         *,
+        has_policy: bool = True,
         may_be_own: bool = False,
         cores: int | None = None,
     ) -> None:
@@ -135,7 +138,8 @@ class DataFolder:
         Args:
             folder: the folder or file with the examples.
             say: receives notes about the data, for the owner.
-            settings: how to read the files, if the device has a policy.
+            settings: how to read the files.
+            has_policy: whether these are from a policy's file, and not from options.
             may_be_own: whether an allowed trainer may read the files with its own code. They can then have any format,
                 so they are only counted until there is a ticket.
             cores: the most cores that reading may use.
@@ -147,7 +151,7 @@ class DataFolder:
         self._say = say
         self._settings = settings or SiteData()
         # How the readers' messages spell a setting that the owner could change.
-        self._words = as_in_a_policy if settings is None else format_as_setting
+        self._words = as_in_a_policy if settings is None or not has_policy else format_as_setting
         # The notes that were shown, as an ordered set.
         self._told = dict[str, None]()
         self._decoded = Decoded()
@@ -213,17 +217,15 @@ class DataFolder:
         `trainer` has the program and the device's name, if the program reads the files itself. For `before`, see
         `KeptSides.divide`. Raises as `examples` and `_read_with_trainer` do.
         """
-        division = choose_division(self._path, spec, self._settings, is_private=is_private)
+        division = Division(spec=spec, settings=self._settings, is_private=is_private)
         if trainer is None:
-            drawn = self.examples(spec, least_tests, division)
+            drawn = self.examples(spec, least_tests, is_private=is_private)
             read = self._read_as
+            if self._divided is not None and self._divided[1] is drawn:
+                division = self._divided[0]
         else:
             own = self._read_with_trainer(*trainer)
-            drawn = (
-                self._for_run(replace(own, x=_all_items(own.x), test_x=own.x[:0]), own, least_tests)
-                if _has_drawn(own)
-                else own
-            )
+            drawn = self._for_run(_undo_draw(own), own, least_tests)
             division = division.model_copy(update={"numbering": number_items(self._path, own)})
 
             def read(_: Division) -> ClientExamples:
@@ -259,12 +261,10 @@ class DataFolder:
         self._is_own = True
         # With `counts_own_data`, the number of examples is known only from the trainer's results.
         if not program.spec.counts_own_data:
-            self._count = len(_all_items(read.x))
+            self._count = len(_undo_draw(read).x)
         return read
 
-    def examples(
-        self, spec: TaskSpec, least_tests: int | None = None, division: Division | None = None
-    ) -> ClientExamples:
+    def examples(self, spec: TaskSpec, least_tests: int | None = None, *, is_private: bool = False) -> ClientExamples:
         """Return the examples in the format of the task's training program, divided as if none had trained yet.
 
         `least_tests` is the smallest test set that the run may use, or None if the run needs none. If it needs one and
@@ -278,25 +278,25 @@ class DataFolder:
         whole = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
         if least_tests is None or not self._settings.test_share:
             return self._for_run(whole, whole, least_tests)
-        division = division or choose_division(self._path, spec, self._settings, is_private=False)
-        if self._divided is None or self._divided[0] != division:
+        if self._divided is None or (self._divided[0].spec, self._divided[0].is_private) != (spec, is_private):
             self._check_unchanged()
             self._divided = None
-            self._divided = division, self._hold_out(division)
+            self._divided = self._hold_out(spec, is_private=is_private)
         divided = self._divided[1]
         if isinstance(divided, str):
             self._tell([f"{NO_METRICS}, because no test set can be held out: {divided}"])
             return whole
         return self._for_run(whole, divided, least_tests)
 
-    def _hold_out(self, division: Division) -> ClientExamples | str:
-        """Read the files a second time, now with a test set. Return the reason if all examples would be in it."""
+    def _hold_out(self, spec: TaskSpec, *, is_private: bool) -> tuple[Division, ClientExamples | str]:
+        """Read the files a second time, now with a test set. If all examples would be in it, say so in their place."""
+        division = choose_division(self._path, spec, self._settings, is_private=is_private)
         try:
             with limited_to(self._cores):
                 folder = _open_divided(self._path, self._settings, division.sources, self._decoded)
-                return read_opened_examples(folder, division.spec, self._settings, self._words)
+                return division, read_opened_examples(folder, spec, self._settings, self._words)
         except NothingToTrain as error:
-            return str(error)
+            return division, str(error)
         finally:
             # The cache would otherwise keep this reading's images as a further copy.
             self._decoded.begin_reading()
@@ -372,7 +372,7 @@ class DataFolder:
         # The test set is read at once, too, so that both are of the same files if one becomes invalid later.
         division = self._divided[0] if self._divided and self._divided[0].spec == spec else None
         self._kept = None
-        self._divided = division and (division, self._hold_out(division))
+        self._divided = None if division is None else self._hold_out(spec, is_private=division.is_private)
         self._read = (spec, read)
         self._count = len(read.x)
         # Without a test set, nothing was done about sources.

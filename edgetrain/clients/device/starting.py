@@ -340,9 +340,10 @@ def _cores_used(terms: Terms, cores: int | None) -> str:
 def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
     # An allowed trainer may read the files itself, unless its source has shown that it takes arrays.
     may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
-    # `terms.home` is None without a policy's file, which is the only place for settings on reading.
-    settings = None if terms.home is None else terms.rules.read
-    return DataFolder(data, say, settings, may_be_own=may_be_own, cores=usable_cores(cores, terms.policy.cores))
+    cores = usable_cores(cores, terms.policy.cores)
+    return DataFolder(
+        data, say, terms.rules.read, has_policy=terms.home is not None, may_be_own=may_be_own, cores=cores
+    )
 
 
 @contextmanager

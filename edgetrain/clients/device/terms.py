@@ -20,7 +20,8 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from edgetrain.contracts import DEFAULT_DELTA, SitePolicy, TaskPolicy
+from edgetrain.contracts import DEFAULT_DELTA, SiteData, SitePolicy, TaskPolicy
+from edgetrain.contracts.tasks import NO_SOURCES
 from edgetrain.errors import UsageError, WorkRefused
 from edgetrain.ids import is_id
 
@@ -107,11 +108,13 @@ def terms_of_options(
     no_metrics: bool = False,
     takes_arrays: bool = False,
     test_recent: int | None = None,
+    sources: str | None = None,
 ) -> Terms:
     """Return the terms that allow everything that these options do not forbid.
 
     `mask_keeper` is the public key of the keeper for whom updates must be masked. `max_epsilon` and `delta` are the
-    privacy budget. `codes` are the hashes that `--allow-code` permits, as strategies and as trainers.
+    privacy budget. `codes` are the hashes that `--allow-code` permits, as strategies and as trainers. `sources` is a
+    policy's `person_column`.
 
     Raises:
         UsageError: an option is invalid.
@@ -125,6 +128,8 @@ def terms_of_options(
         raise UsageError(f"--delta is {delta:g}: expected a number above 0 and below 1, such as 1e-5")
     if test_recent is not None and test_recent < MIN_GROUP:
         raise UsageError(f"--test-recent is {test_recent}: expected at least {MIN_GROUP} examples")
+    if sources is not None and not (isinstance(sources, str) and sources.strip()):
+        raise UsageError(f"--sources is {sources!r}: expected the name of a column, or {NO_SOURCES}")
     try:
         # The minimums and the daily limit are set so that they never refuse a round.
         rules = TaskPolicy(
@@ -137,6 +142,7 @@ def terms_of_options(
             shares=("metrics", "loss", "sums"),
             min_group=MIN_GROUP,
             test_recent=test_recent,
+            read=SiteData(person_column=sources),
         )
     except ValidationError as error:
         raise UsageError(f"--mask-keeper is {mask_keeper!r}: expected the keeper's whole public key") from error

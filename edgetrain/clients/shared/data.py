@@ -96,7 +96,7 @@ def _find_ids_by_name(path: Path, spec: TaskSpec, options: SiteData) -> str | No
     with for_the_owner(format_as_setting):
         folder = open_owner_folder(path, options, "owner")
         task = make_reader_task(spec)
-        names = folder.source(task).list_columns()
+        names = folder.source(task).list_columns() if folder.format(task) in ("csv", "npz") else ()
     columns = columns_of(task)
     if columns is not None and columns.sources in names:
         return columns.sources

@@ -70,6 +70,8 @@ class Device:
         examples: The folder for `personal` and `add` on a device that takes no part in runs.
             It is created if it is missing.
         policy: Only train and share counts within this policy (docs/site_policy.md).
+        sources: For `train`: the column that says whose each row is, so that none of them trains if one is tested; or
+            "none" to test on single examples. By default ids, order and similar images are recognised.
         share_counts: Send histograms of the input and the answers to the operator.
         updates: If False, only read the versions that `edgetrain device run` installs, and never take its place.
         every: The seconds between two polls. By default the API sets the pace.
@@ -91,6 +93,7 @@ class Device:
         personal: bool = False,
         examples: str | Path | None = None,
         policy: str | Path | None = None,
+        sources: str | None = None,
         share_counts: bool = False,
         updates: bool = True,
         every: float | None = None,
@@ -113,7 +116,7 @@ class Device:
         self._threads = WatchedThreads()
         self._is_closed = False
         self._examples = ExampleFolder()
-        data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
+        data, terms = _choose_terms(task, train, policy, sources, share_counts=share_counts)
         # The folder to which `add` writes, and the settings with which its files are read.
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
         self._personal = PersonalStore(self._own, Disk(), self._say)
@@ -327,12 +330,14 @@ def _create_folder(folder: Path, argument: str) -> None:
 
 
 def _choose_terms(
-    task: str, train: str | Path | None, policy: str | Path | None, *, share_counts: bool
+    task: str, train: str | Path | None, policy: str | Path | None, sources: str | None, *, share_counts: bool
 ) -> tuple[Path | None, Terms]:
     """Return the folder to train on, if there is one, and what the owner allows."""
     data = None if train is None else from_home(train)
+    if sources is not None and (data is None or policy is not None):
+        raise UsageError("sources is for training without a policy: give train, or write person_column in the policy")
     if policy is None:
-        return data, terms_of_options(task)
+        return data, terms_of_options(task, sources=sources)
     terms = read_device_terms(from_home(policy), task)
     if share_counts and data is None and terms.rules.data is None:  # a policy may be only for counts
         return None, terms

@@ -526,6 +526,8 @@ COUNTING = '[tasks.objects]\nshares = ["counts"]\n'
         ("run --share-counts --input .", "", "add --resume"),
         ("run --count-every 5", "", "--count-every is '5'"),
         ("run --test-recent 50", "", "--test-recent is for training"),
+        ("run --sources none", "", "--sources is for training"),
+        ("train --sources none", COUNTING, "person_column in the policy"),
         ("train --test-recent 4", "", "at least 5"),
         ("train --test-recent 50 --no-metrics", "", "shares no metrics"),
         ("train --test-recent 50", COUNTING, "test_recent in the policy"),

@@ -12,12 +12,15 @@ from PIL import Image
 
 from edgetrain import forget_device_training
 from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.starting import _examples as open_examples
+from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.trained_examples import open_sides
 from edgetrain.clients.device.unrecorded import ENTRY, HASHES_FILE
 from edgetrain.clients.shared import kept_sides, layout
 from edgetrain.clients.shared.data import choose_division, divide_site_examples, read_examples
 from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.side_record import forget_training, read_record
+from edgetrain.clients.site.describing import columns_of
 from edgetrain.contracts import LABEL_COLUMN, SOURCES, TABLE_COLUMNS, SiteData, TensorSpec
 from edgetrain.contracts.sites.divisions import UnrecordedTraining
 from edgetrain.contracts.tasks import INPUT_KIND
@@ -419,3 +422,23 @@ def test_an_invalid_file_does_not_make_a_device_train_on_its_test_set(tmp_path):
     assert sides(measuring.examples(FIRST, 5)) == before
     with pytest.raises(TicketDeclined, match="is invalid"):
         other.examples(FIRST, 5)
+
+
+@pytest.mark.parametrize(("sources", "is_whole"), [(None, True), ("patient_id", True), ("none", False)])
+def test_a_devices_option_names_its_sources_or_turns_them_off(tmp_path, sources, is_whole):
+    device = Owner("device", tmp_path)
+    write_visits(device, 100)
+    data = open_examples(device.data, terms_of_options("toy", sources=sources), None, (said := []).append)
+    examples = data.examples(FIRST, 5)
+    assert is_whole == ({*(examples.lines - 2) // 4}.isdisjoint((examples.test_lines - 2) // 4))
+    assert is_whole == any(note.endswith("100 sources (--sources none turns this off)") for note in said)
+
+
+def test_found_ids_are_not_described_to_the_operator(tmp_path):
+    patients = np.arange(600) // 10
+    rng = np.random.default_rng(0)
+    constant = {name: rng.normal(size=60).round(2)[patients] for name in ("height", "weight", "waist", "hips")}
+    write_table(tmp_path / "a.csv", range(600), "a", hasta=rng.permutation(60)[patients], **constant)
+    described = columns_of(tmp_path, SiteData(), 10, withheld := {})
+    assert withheld == {"hasta": "its values repeat like the ids of people"}
+    assert [column.name for column in described.columns if column.kind == "other"] == ["hasta"]

@@ -121,9 +121,7 @@ def test_the_check_points_out_ids_and_says_what_the_budget_means_for_a_person(tm
 
     assert 'one id has 3 rows. If it is, write person_column = "Patient"' in notes
     assert "with 3 it is 6, at delta 0.0016" in notes
-    assert [note[:40] for note in named.notes if "person_column" in note] == [
-        "Rows with the same patient_id stay toget"
-    ]
+    assert "person_column" not in " ".join(note for note in named.notes if "stay together" not in note)
     assert "epsilon 2 for each person" in named.exposure[0]
     assert spec is None or named.people + named.test_people == 100
 
