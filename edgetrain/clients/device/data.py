@@ -14,7 +14,6 @@ depends on the run, so the files are read *undivided*, and a second time as at a
 
 import math
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -31,7 +30,7 @@ from edgetrain.clients.shared.data import (
     read_opened_examples,
 )
 from edgetrain.clients.shared.kept_sides import Divided, KeptSides
-from edgetrain.clients.shared.results import check_nothing_removed, hash_versions, list_versions
+from edgetrain.clients.shared.results import check_nothing_removed, find_last_change, hash_versions, list_versions
 from edgetrain.common.cores import limited_to
 from edgetrain.common.memory import usable_memory
 from edgetrain.common.recent import remember_recent
@@ -95,22 +94,6 @@ def _undo_draw(read: ClientExamples) -> ClientExamples:
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
     """Return whether the most likely format of the files is that of images with one class each."""
     return folder.formats(make_reader_task(spec))[:1] == ["images"]
-
-
-def _find_last_change(place: Path, files: Iterable[Path]) -> float:
-    """Return when a file below `place` was last added, changed, moved or deleted.
-
-    It uses `st_ctime`, because a copied file may keep its old modification time. Moves and deletions show in the times
-    of the folders.
-    """
-    paths = set(files)
-    latest = 0.0
-    for folder in {file.parent for file in paths}:
-        paths.update(parent for parent in (folder, *folder.parents) if parent.is_relative_to(place))
-    for path in paths:
-        with suppress(FileNotFoundError):  # deleted meanwhile, which the next refresh sees
-            latest = max(latest, path.stat().st_ctime)
-    return latest
 
 
 class DataFolder:
@@ -349,7 +332,7 @@ class DataFolder:
         # These are set only after a success, so that an invalid file leaves the previous data in use.
         self._folder = folder
         self._versions = self._listed
-        self.changed_at = _find_last_change(self._path, self._listed)
+        self.changed_at = find_last_change(self._path, self._listed)
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
         """Read the examples for a task, check them, and keep them for later rounds."""

@@ -9,7 +9,8 @@ owner. A file's *version* is its size and time, by which a change is noticed wit
 """
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -56,6 +57,22 @@ def list_versions(place: Path) -> dict[Path, FileVersion]:
             continue
         versions[path] = FileVersion(status.st_size, status.st_mtime_ns)
     return versions
+
+
+def find_last_change(place: Path, files: Iterable[Path]) -> float:
+    """Return when a file below `place` was last added, changed, moved or deleted.
+
+    It uses `st_ctime`, because a copied file may keep its old modification time. Moves and deletions show in the times
+    of the folders.
+    """
+    paths = set(files)
+    latest = 0.0
+    for folder in {file.parent for file in paths}:
+        paths.update(parent for parent in (folder, *folder.parents) if parent.is_relative_to(place))
+    for path in paths:
+        with suppress(FileNotFoundError):  # deleted meanwhile, which the next refresh sees
+            latest = max(latest, path.stat().st_ctime)
+    return latest
 
 
 def hash_versions(versions: Versions) -> str:
