@@ -19,9 +19,10 @@ from edgetrain.common.text.names import merge_spellings, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.learners import Trees
+from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.people import ColumnPeople, People, WordPeople
-from edgetrain.datasets.tables.survey import MIN_COPIED_ROWS, have_equal_cells
+from edgetrain.datasets.tables.survey import IS_SOURCE, MIN_COPIED_ROWS, have_equal_cells
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import name_labels
 from edgetrain.inputs.tables.cells import distinct, is_number
@@ -111,12 +112,15 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     # The form says what the task expects of a table. `form.learned` has the names of the columns with labels.
     form = Form.create(task.name, task.kind, task.labels, label, task_columns)
     inputs = task_columns.columns if task_columns else ()
-    roles = (*form.learned, *(one.name for one in inputs), *options.ignored, options.client_column or "", SAMPLE_WEIGHT)
+    source_column = options.source_column or (task_columns.sources if task_columns else None)
+    roles = (*form.learned, *(one.name for one in inputs), *options.ignored, SAMPLE_WEIGHT)
+    roles += options.client_column or "", options.source_column or ""
     kept = {*map(plain, (*options.kept, *options.texts))}
     texts = {*map(plain, options.texts)}
     # A column is not new if it has no name, has a role, or is left out on purpose.
     not_new = {"", *map(plain, roles)} | ({*map(plain, known_columns)} - kept)
-    people = People()
+    people = People(column=source_column)
+    ids = IdFinder() if task_columns and options.sources is None else None
     new_columns = _NewColumns(not_new, kept, texts, people)
     labels = Counter[str]()
     present = Counter[str]()  # the task's columns -> the rows of the tables that have them
@@ -124,7 +128,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     category_people = defaultdict[str, WordPeople](lambda: WordPeople(people))
     header = dict[str, None]()  # a set that keeps its order
     rows = 0
-    for _, table in tables.read(form.adapt_reading(options.reading), Remarks()):
+    for client, table in tables.read(form.adapt_reading(options.reading), Remarks()):
         rows += len(table)
         persons = people.identify(table)
         place = table.place(form.learned[0], label_remedy())
@@ -145,9 +149,16 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
         # A task that does not describe its columns cannot gain any.
         if task_columns is not None:
             new_columns.add(table, place, options.client_column, persons)
+        if ids is not None and new_columns.has_any:
+            client_place = None if options.client_column is None else table.find(options.client_column)
+            ids.add(table, "" if options.clients else client, client_place)
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
     growth = new_columns.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees))
+    free = [one.name for one in growth.columns if plain(one.name) not in kept]
+    if ids is not None and (new_id := ids.find(form.learned[0], (), free)) is not None:
+        others = tuple(one for one in growth.columns if one.name != new_id)
+        growth = replace(growth, columns=others, left_out={**growth.left_out, new_id: IS_SOURCE})
     found = {name: [*merge_counts(counts)] for name, counts in categories.items() if counts}
     frequent = {name: category_people[name].select_frequent(values) for name, values in found.items()}
     return replace(
@@ -184,6 +195,11 @@ class _NewColumns:
         self._column_people = dict[str, ColumnPeople]()
         # The columns that are not copies of the label: they differ from it in some table, or the user keeps them.
         self._unlike_label = set[str]()
+
+    @property
+    def has_any(self) -> bool:
+        """Whether a table so far has had a new column."""
+        return bool(self._surveys)
 
     def add(self, table: Table, label: int, client_column: str | None, persons: Persons) -> None:
         """Survey the new columns of one more table, whose labels are in the column at `label`."""

@@ -140,7 +140,13 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
         options.reading.missing,
         is_forecast=is_forecast,
     )
-    return replace(survey, why_column=why_column, left_out=left_out, unused=(*left_out, *options.ignored))
+    return replace(
+        survey,
+        why_column=why_column,
+        left_out=left_out,
+        unused=(*left_out, *options.ignored),
+        source_column=None if is_forecast else options.source_column,
+    )
 
 
 def derive_survey(

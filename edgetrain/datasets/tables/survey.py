@@ -251,15 +251,8 @@ def survey_tables(
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
     source_column = options.source_column if has_rows else None
     if ids is not None:
-        free = {one.name: proposals[one.name] for one in surveys if not (one.is_kept or one.name in described)}
-        unused = [*options.ignored, *(name for name, one in free.items() if isinstance(one, str))]
-        possible = [name for name, one in free.items() if isinstance(one, Number | Category)]
-        # The only input is no id, whatever it looks like.
-        source_column = ids.find(
-            labels.name, unused, possible if sum(not isinstance(one, str) for one in proposals.values()) > 1 else ()
-        )
-        if source_column in possible:
-            proposals[source_column] = IS_SOURCE
+        free = [one.name for one in surveys if not (one.is_kept or one.name in described)]
+        source_column = _leave_out_ids(ids, labels.name, proposals, free, options.ignored)
     # A column of dates can be an input without its year, which is dropped if it only rises.
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
     if is_forecast:
@@ -315,6 +308,20 @@ def survey_tables(
         small_groups=tuple(explain_small_groups(rare, unscaled, people.too_few)),
         source_column=source_column,
     )
+
+
+def _leave_out_ids(
+    ids: IdFinder, label: str, proposals: dict[str, Column | str], free: Sequence[str], ignored: Sequence[str]
+) -> str | None:
+    """Return the column of ids, if an ignored or a `free` one is. Its proposal becomes the reason to leave it out."""
+    unused = [name for name in free if isinstance(proposals[name], str)]
+    inputs = [name for name in free if isinstance(proposals[name], Number | Category)]
+    # The only input is no id, whatever it looks like.
+    has_others = sum(not isinstance(one, str) for one in proposals.values()) > 1
+    column = ids.find(label, [*ignored, *unused], inputs if has_others else ())
+    if column is not None and column in inputs:
+        proposals[column] = IS_SOURCE
+    return column
 
 
 def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Column]) -> dict[str, Column]:

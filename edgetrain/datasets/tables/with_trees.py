@@ -80,7 +80,9 @@ def propose_from_network(file: Path, label_column: str | None, note: Callable[[s
     unused = tuple(name for name in dict.fromkeys(text.list_known_columns()) if name not in columns.names)
     # Trees need only the label, the classes and the columns. So the survey's two explanations, the label's statistics
     # (`Spread`) and the reasons for left-out columns are empty.
-    survey = TableSurvey(label, "", classes, "", Spread(), columns, {}, rows=0, clients=0, unused=unused)
+    survey = TableSurvey(
+        label, "", classes, "", Spread(), columns, {}, rows=0, clients=0, unused=unused, source_column=columns.sources
+    )
     # The origin says whether the task's columns and classes come from the clients' data, which private runs must know.
     origin = task.task_origin or OF_CLIENTS
     settings = _copy_class_settings(task, note)

@@ -138,14 +138,10 @@ def complete_model(given: Given, frames: Mapping[str, Any] | None) -> Task:
     """
     if frames is None or not is_model(given.task) or given.input_kind is not None or given.options.no_header:
         return resolve_task(given, None)
-    ignored = [*list_texts(given.options.ignore_column)]
-    if given.options.sources not in (
-        None,
-        NO_SOURCES,
-        given.options.client_column,
-        *list_texts(given.options.keep_column),
-    ):
-        ignored.append(given.options.sources)
+    options = given.options
+    ignored = [*list_texts(options.ignore_column)]
+    if options.sources and options.sources not in (NO_SOURCES, options.client_column, *list_texts(options.keep_column)):
+        ignored.append(options.sources)
     clients = {}
     for name, frame in frames.items():
         used = frame.drop(columns=ignored, errors="ignore")  # the reader refuses a name that no column has

@@ -10,6 +10,7 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.arrays.client_files import NpzSource
 from edgetrain.datasets.arrays.in_memory import ArraySource
+from edgetrain.datasets.growth import find_table_growth
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, StableHoldOut
 from edgetrain.datasets.tables.survey import survey_tables
@@ -194,6 +195,12 @@ def test_an_unnamed_id_counts_for_the_rule_of_ten(tmp_path):
     frame = visits(Kennung=int, illness=lambda one: "rare" if one < 3 else "common")
     frame.to_csv(tmp_path / "a.csv", index=False)
     assert [*survey_tables(tables_in(tmp_path)).columns.columns[-1].values] == ["common"]
+
+
+def test_an_update_takes_no_new_id_as_an_input(tmp_path):
+    visits(subject=int).assign(pulse=np.arange(480) % 7 / 2).to_csv(tmp_path / "a.csv", index=False)
+    growth = find_table_growth(WRITTEN, tables_in(tmp_path))
+    assert ([one.name for one in growth.columns], [*growth.left_out]) == (["pulse"], ["subject"])
 
 
 def test_row_numbers_that_logs_share_are_no_ids():
