@@ -95,7 +95,7 @@ def describe_sources(found: AnswerResults | Findings) -> str:
     """Return the words after a number of test examples that say how many sources they have; "" if they have none."""
     sources = found.sources or found.clients
     name = name_source(found)
-    # The examples may be "of the sites" already.
+    # The examples may be "of sites" already.
     start = ", from" if isinstance(found, AnswerResults) and found.tested_by in ("sites", "devices") else " of"
     if sources == 1:
         return f"{start} one {name}, which cannot show how much {name}s differ"

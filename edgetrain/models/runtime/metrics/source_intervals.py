@@ -96,7 +96,9 @@ def add_gain_interval(found: Assessment, rows: AnswerRows) -> Assessment:
         return found
     (errors,) = found.numbers.values()
     truth, answers = (one.astype(np.float64).ravel() for one in (rows.labels, rows.answers))
-    gains = ((truth - errors.mean) ** 2 - (truth - answers) ** 2) / errors.deviation**2
+    # R² is 1 minus a ratio of two means. To first order, it varies as the mean of these values does.
+    r2 = found.scores["r2_score"]
+    gains = r2 + ((1 - r2) * (truth - errors.mean) ** 2 - (truth - answers) ** 2) / errors.deviation**2
     groupings = [rows.examples] if rows.sources is None else [rows.examples, rows.sources]
     intervals = [estimate_mean(sum_sources(gains, groups, rows.weights), "any") for groups in groupings]
     if None in intervals:

@@ -56,7 +56,7 @@ def test_the_interval_counts_sources(operator: Operator, monkeypatch, masks: str
     assert found.effective_examples == pytest.approx(EXAMPLES)
     low, high = found.intervals["accuracy"]
     assert high - low > 0.17
-    assert f"of the sites, from {EXAMPLES} sources" in verdict.summary
+    assert f"of sites, from {EXAMPLES} sources" in verdict.summary
 
 
 @pytest.mark.usefixtures("_with_visits")

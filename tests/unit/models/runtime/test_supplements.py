@@ -148,7 +148,7 @@ def test_a_detectors_sources_each_count_once():
 
 def test_too_few_sources_show_only_their_number():
     program = echo("classification", 2, SCORES)
-    x, y = sample("classification", 2, (30,))
+    x, y = sample("classification", 2, (30,), seed=2)
     # Both divisions have three sources, with other results.
     supplements = [
         [sent(program, x, {"y": y, "sources": sources}, min_group).tolist() for min_group in (3, 4)]

@@ -93,7 +93,7 @@ def test_bounds_from_zero_may_be_those_of_counts(bounds, may_be_zero):
 
 @pytest.mark.parametrize("is_informed", [True, False])
 def test_a_few_large_counts_do_not_hide_whether_a_model_beats_the_mean(is_informed):
-    table = policies(800, 0)
+    table = policies(800, 3)
     truth = table[["claims"]].to_numpy(np.float32)
     rates = (table.years * np.exp(-1.8 + table.power)).to_numpy(np.float32)[:, None]
     answers = rates if is_informed else truth.mean() + 0.01 * (rates - rates.mean()) * (np.arange(800) < 5)[:, None]
