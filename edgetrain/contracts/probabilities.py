@@ -48,15 +48,17 @@ class TradeRow(Contract):
 
 
 class Trade(Contract):
-    """The finds and false alarms of one class at several thresholds. The other classes keep their proportions.
-
-    With sample weights, both are sums of weights, in the unit of the mean weight of the class's examples.
-    """
+    """The finds and false alarms of one class at several thresholds. The other classes keep their proportions."""
 
     label: str
     examples: int = Field(ge=1, description="Its test examples.")
     rows: tuple[TradeRow, ...] = Field(description="By rising threshold.")
     is_estimate: bool = Field(description="True if all rows but the current one come from the clients' histograms.")
+    is_weighted: bool = Field(
+        default=False,
+        exclude_if=lambda is_weighted: not is_weighted,
+        description="True if finds and false alarms are sums of sample weights, divided by the class's mean weight.",
+    )
 
 
 class Miscalibration(Contract):

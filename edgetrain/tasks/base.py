@@ -141,7 +141,7 @@ class Task(ABC):
     label_scale: ClassVar[LabelScale | None] = None
     #: For a regression: whether every form of the model answers 0 in place of a negative number.
     non_negative: ClassVar[bool] = False
-    #: Whether training examples may have a `sample_weight`. An import of such examples sets it.
+    #: Whether examples may have a `sample_weight`. An import of such examples sets it.
     weighted: ClassVar[bool] = False
     #: Where settings come from that the task does not state itself, by their names.
     origins: ClassVar[Mapping[str, str]] = {}

@@ -28,7 +28,7 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
 
     `by_class` adds a line for each of up to `MAX_CLASSES` classes after the summary, the weakest first.
     """
-    from edgetrain.common.text.figures import counted
+    from edgetrain.models.evaluation.assessments import describe_alarms, describe_finds
     from edgetrain.models.evaluation.detectors import counts_in_words, worst_first
 
     if verdict is None:
@@ -40,9 +40,7 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
             console.note(f"  {name}: {counts_in_words(counts)}")
     if by_class and verdict.assessment is not None:
         for name, result in [*verdict.assessment.classes.items()][:MAX_CLASSES]:
-            # `answers` is how often the model has predicted this class, and `right` how often that was correct.
-            wrong = counted(result.answers - result.right, "wrong answer")
-            console.note(f"  {name}: finds {result.right:,} of {result.examples:,}; {wrong}")
+            console.note(f"  {name}: finds {describe_finds(result)}; {describe_alarms(result, 'wrong answer')}")
     for sentence in others:
         console.note(sentence)
 

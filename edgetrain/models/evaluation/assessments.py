@@ -252,23 +252,29 @@ def _describe_weakest(found: AnswerResults) -> str:
     name, counts = next(iter(found.classes.items()), ("", None))
     if counts is None or counts.right == counts.examples:
         return ""
-    weakest = f' The weakest class is "{name}": it finds {_describe_finds(counts)}'
+    weakest = f' The weakest class is "{name}": it finds {describe_finds(counts)}'
     rare = _find_class_of_false_alarms(found)
     if rare is None:
         return f"{weakest}."
     counts = found.classes[rare]
-    alarms = counted(counts.answers - counts.right, "false alarm")
-    if counts.weights is not None:
-        alarms = f"a precision of {format_percent(counts.precision or 0, 0)}"
+    alarms = describe_alarms(counts)
     if rare == name:
         return f"{weakest}, with {alarms}."
-    return f'{weakest}. Of the rare class "{rare}", it finds {_describe_finds(counts)}, with {alarms}.'
+    return f'{weakest}. Of the rare class "{rare}", it finds {describe_finds(counts)}, with {alarms}.'
 
 
-def _describe_finds(counts: ClassCounts) -> str:
+def describe_finds(counts: ClassCounts) -> str:
+    """Return how many of a class's examples the model finds, such as "40 of 50"."""
     if counts.weights is None:
         return f"{counts.right:,} of {counts.examples:,}"
     return f"{format_percent(counts.recall or 0, 0)} by weight"
+
+
+def describe_alarms(counts: ClassCounts, noun: str = "false alarm") -> str:
+    """Return how often a class is answered wrongly, such as "3 false alarms". With weights, a count would mislead."""
+    if counts.weights is None or counts.precision is None:
+        return counted(counts.answers - counts.right, noun)
+    return f"a precision of {format_percent(counts.precision, 0)}"
 
 
 def _find_class_of_false_alarms(found: AnswerResults) -> str | None:

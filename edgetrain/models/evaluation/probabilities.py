@@ -73,6 +73,8 @@ def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | 
 def name_trade(trade: Trade) -> str:
     """Return the title of a class's table."""
     title = f'Thresholds for "{trade.label}", which has {trade.examples:,} of the test examples'
+    if trade.is_weighted:
+        title += ", by weight"
     return f"{title} (estimated from histograms)" if trade.is_estimate else title
 
 

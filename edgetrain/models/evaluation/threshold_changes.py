@@ -18,11 +18,12 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.text.figures import counted, format_apart, name_metric
+from edgetrain.common.text.figures import format_apart, name_metric
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.assessment import Assessment, ClassCounts
 from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS, TASK_THRESHOLDS, THRESHOLDS
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
+from edgetrain.models.evaluation.assessments import describe_alarms, describe_finds
 from edgetrain.models.evaluation.probabilities import MAX_NAMED_CLASSES, format_threshold
 from edgetrain.models.evaluation.verdicts import find_rare_class, read_quality_of
 
@@ -153,12 +154,12 @@ def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str
         names = [
             name for name, counts in new_results.classes.items() if old_results.classes.get(name, counts) != counts
         ]
-        names.sort(key=lambda name: new_results.classes[name].examples)
+        names.sort(key=lambda name: new_results.classes[name].amounts.examples)
         is_binary = len(new_results.classes) == 2
         sentences += [
             (
-                f'Of "{name}", it finds {_describe_finds(new_results.classes[name])}, '
-                f"instead of {_describe_finds(old_results.classes[name])}."
+                f'Of "{name}", it finds {_describe_class(new_results.classes[name])}, '
+                f"instead of {_describe_class(old_results.classes[name])}."
             )
             for name in names[: 1 if is_binary else MAX_NAMED_CLASSES]
         ]
@@ -169,6 +170,6 @@ def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str
     return " ".join(sentences)
 
 
-def _describe_finds(counts: ClassCounts) -> str:
-    """Return text such as "40 of 50 with 3 false alarms". `counts.answers` is how often the class was predicted."""
-    return f"{counts.right:,} of {counts.examples:,} with {counted(counts.answers - counts.right, 'false alarm')}"
+def _describe_class(counts: ClassCounts) -> str:
+    """Return text such as "40 of 50 with 3 false alarms"."""
+    return f"{describe_finds(counts)} with {describe_alarms(counts)}"

@@ -168,6 +168,8 @@ def _tabulate_classes(results: AnswerResults) -> Markup:
         for name, result in [*results.classes.items()][:MAX_ROWS]
     ]
     caption = "Results by class, the weakest first" + shown_of(len(results.classes), MAX_ROWS)
+    if results.is_weighted:
+        caption += "; recall and precision are weighted"
     return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
 
 
@@ -192,6 +194,8 @@ def _tabulate_confusion(results: AnswerResults) -> Markup:
 
     rows = [[truth, *(cell(truth, answer) for answer in names)] for truth in results.confusion]
     caption = "Confusion matrix: the answers (columns) for each correct class (rows)"
+    if results.is_weighted:
+        caption += ", without weights"
     return element(
         "div", table(caption, ["correct", *names], rows, numbers=range(1, len(names) + 1)), class_="confusion"
     )

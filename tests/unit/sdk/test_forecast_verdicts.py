@@ -5,6 +5,7 @@ import pandas as pd
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.intervals import SKEW
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.durations import MONTH
 from edgetrain.contracts import Manifest, TensorSpec
@@ -153,5 +154,7 @@ def test_the_interval_is_that_of_ten_periods_which_the_clients_share():
     by_period = np.random.default_rng(0).uniform(1, 3, 10)
     errors = np.r_[np.repeat(by_period, 30), np.repeat(by_period, 20)][:, None]
     found = assess_answers(LOAD, {}, 0 * errors, errors, owners=["b"] * 300 + ["a"] * 200)
-    assert found.intervals[MAE] == pytest.approx(stats.ttest_1samp(by_period, 0).confidence_interval(), rel=1e-3)
-    assert not found.clients
+    low, high = stats.ttest_1samp(by_period, 0).confidence_interval()
+    margin = (high - low) / 2
+    assert found.intervals[MAE] == pytest.approx((low, high + SKEW * margin**2 / by_period.mean()), rel=1e-3)
+    assert (found.clients, found.sources, found.are_periods) == (None, 10, True)

@@ -42,6 +42,7 @@ CountAt = Callable[[float], tuple[float, float, int]]
 def count_trades(spec: TaskSpec, truth: Array, logits: Array, weights: Array | None = None) -> tuple[Trade, ...]:
     """Return a table for each rare class, from the true classes [examples] and the `logits` [examples, classes]."""
     current = normalize_thresholds(spec.thresholds, len(spec.labels))
+    is_weighted = weights is not None
     weights = np.ones(len(truth)) if weights is None else weights
     sizes = np.bincount(truth, minlength=len(current))
     amounts = np.bincount(truth, weights, len(current))
@@ -61,7 +62,7 @@ def count_trades(spec: TaskSpec, truth: Array, logits: Array, weights: Array | N
         _tabulate(spec.labels[label], int(sizes[label]), len(truth), current[label], partial(count_at, label))
         for label in _list_rare_classes(current, amounts.tolist())
     )
-    return tuple(trade for trade in trades if trade is not None)
+    return tuple(trade.model_copy(update={"is_weighted": is_weighted}) for trade in trades if trade is not None)
 
 
 class BinnedScores(NamedTuple):

@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from edgetrain.common.intervals import DOUBT, SKEW, Z, estimate_share
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.from_options import open_named_data
@@ -117,8 +118,10 @@ def test_a_detector_gets_an_interval_over_its_cameras():
     alike, unlike = (
         findings_in([[box], []] * 4, objects, ["a"], 0.5, clients) for clients in ([0] * 4 + [1] * 4, [0, 1] * 4)
     )
-    assert alike.interval == pytest.approx((0.5, 0.5), abs=0.01)
-    assert unlike.interval == (0, 1)
+    # Two cameras that differ completely are worth two examples. Two that agree are worth more, but may agree by chance.
+    assert unlike.interval == pytest.approx(estimate_share(unlike.ap50, 2), abs=0.01)
+    assert unlike.interval[0] < alike.interval[0] < 0.3 < 0.7 < alike.interval[1] < unlike.interval[1]
+    assert (alike.clients, alike.sources) == (2, 2)
 
 
 def test_new_clients_move_no_client_from_training_to_the_test():
@@ -142,7 +145,7 @@ def test_a_sorted_table_is_no_log(key):
 
 @pytest.mark.parametrize("count", [4, 6, 30])
 @pytest.mark.parametrize("kind", ["classification", "multilabel", "regression"])
-def test_the_interval_of_equal_clients_is_the_t_interval_of_their_scores(kind, count):
+def test_the_interval_of_equal_clients_follows_from_the_t_interval_of_their_scores(kind, count):
     is_right = np.arange(100) < np.linspace(30, 70, count)[:, None]
     answers = (
         np.eye(3)[1 - is_right.ravel()] if kind == "classification" else is_right.reshape(-1, 1).repeat(3, 1) * 1.0
@@ -153,7 +156,11 @@ def test_the_interval_of_equal_clients_is_the_t_interval_of_their_scores(kind, c
     spec = ABC.model_copy(update={"kind": kind})
     scores = is_right.mean(1)
     found = assess_answers(spec, {}, labels, answers, clients=np.arange(count).repeat(100).tolist())
-    wanted = stats.t.interval(0.95, count - 1, scores.mean(), stats.sem(scores))
+    margin = stats.t.ppf(0.975, count - 1) * stats.sem(scores)
+    wanted = scores.mean() - margin, scores.mean() + margin * (1 + SKEW * margin / scores.mean())
+    if kind != "regression":  # the examples that would give this margin, with some doubt
+        spread = count * scores.mean() * (1 - scores.mean())
+        wanted = estimate_share(scores.mean(), count * (spread + DOUBT) / ((margin / Z * count) ** 2 + DOUBT))
     assert next(iter(found.intervals.values())) == pytest.approx(wanted, abs=3e-4)
     assert f"of {count} clients" in verdict_of({}, found, is_federated=True).summary
     assert assess_answers(spec, {}, labels, answers, clients=[0] * len(labels)).intervals == {}

@@ -16,7 +16,7 @@ export function formatThreshold(threshold: number): string {
 /** Create a heading and a table for each class. With `choose`, each row but the current one has a button. */
 export function tabulateTrades(trades: readonly Trade[], choose: ChooseRow | null): readonly HTMLElement[] {
   return trades.flatMap((trade) => {
-    const source = trade.is_estimate ? " (estimated from histograms)" : "";
+    const source = (trade.is_weighted ? ", by weight" : "") + (trade.is_estimate ? " (estimated from histograms)" : "");
     const title = `Thresholds for "${trade.label}", which has ${plain(trade.examples)} of the test examples${source}`;
     const columns: Column<TradeRow>[] = [
       { title: "Threshold", cell: ({ threshold }) => formatThreshold(threshold) },

@@ -122,14 +122,17 @@ export function paragraph(sentence: string, look = ""): HTMLElement {
 function tabulate({ classes, confusion, numbers, naive }: AnswerResults, ending: string): readonly HTMLElement[] {
   const share = (part: number, whole: number) => (whole === 0 ? "-" : measured(part / whole, true));
   const recall = ({ right, examples }: { right: number; examples: number }) => (examples === 0 ? 2 : right / examples);
-  const weakestFirst = [...classes].sort(([, one], [, other]) => recall(one) - recall(other));
+  const weakestFirst = [...classes]
+    .map(([name, counts]) => [name, { ...counts, amounts: counts.weights ?? counts }] as const)
+    .sort(([, one], [, other]) => recall(one.amounts) - recall(other.amounts));
+  const weighted = [...classes.values()].some(({ weights }) => weights !== null) ? " by weight" : "";
   const names = [...new Set([...confusion.keys(), ...classes.keys()])];
   const orNull = (value: number | null) => (value === null ? null : plain(value));
   return [
     ...titledTable(`Results by class${ending}`, "Class", weakestFirst, [
       ["Examples", ({ examples }) => plain(examples)],
-      ["Recall", ({ right, examples }) => share(right, examples)],
-      ["Precision", ({ right, answers }) => share(right, answers)],
+      [`Recall${weighted}`, ({ amounts }) => share(amounts.right, amounts.examples)],
+      [`Precision${weighted}`, ({ amounts }) => share(amounts.right, amounts.answers)],
       ["Answers", ({ answers }) => plain(answers)],
     ]),
     ...titledTable(
