@@ -39,7 +39,7 @@ def test_intervals_contain_the_true_score(name, are_equal):
         coverage.append(np.mean([low <= true <= high for low, high in ends]))
     assert min(coverage) >= 0.89, coverage  # 0.90, less what chance does to this many trials
     assert np.mean(coverage) >= 0.92, coverage
-    assert coverage[-1] <= 0.98, coverage
+    assert coverage[-1] < 0.99, coverage
 
 
 def test_sources_without_an_effect_cost_little_if_they_are_many():

@@ -68,8 +68,11 @@ export const Findings = record({
   right: number,
   wrong: number,
   pictures: number,
+  effective_examples: optional(number),
   ap50: number,
   clients: optional(number),
+  sources: optional(number),
+  is_weighted: orElse(flag, false),
   interval: optional(listOf(number)),
   classes: mapOf(BoxCounts),
   by_client: optional(ClientResults),
@@ -106,10 +109,18 @@ export const Quality = record({
 });
 export type Quality = Read<typeof Quality>;
 
+export const ClassWeights = record({
+  examples: number,
+  answers: number,
+  right: number,
+});
+export type ClassWeights = Read<typeof ClassWeights>;
+
 export const ClassCounts = record({
   examples: number,
   answers: number,
   right: number,
+  weights: optional(ClassWeights),
 });
 export type ClassCounts = Read<typeof ClassCounts>;
 
@@ -148,6 +159,7 @@ export type Timeline = Read<typeof Timeline>;
 export const AnswerResults = record({
   metric: anyText,
   examples: number,
+  effective_examples: optional(number),
   tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   scores: mapOf(number),
   baseline: mapOf(number),
@@ -162,6 +174,9 @@ export const AnswerResults = record({
   worst: orElse(listOf(WorstExample), []),
   caveats: orElse(listOf(anyText), []),
   clients: optional(number),
+  sources: optional(number),
+  are_periods: orElse(flag, false),
+  is_weighted: orElse(flag, false),
   untrained: orElse(listOf(anyText), []),
 });
 export type AnswerResults = Read<typeof AnswerResults>;
@@ -180,6 +195,7 @@ export const Trade = record({
   examples: number,
   rows: listOf(TradeRow),
   is_estimate: flag,
+  is_weighted: orElse(flag, false),
 });
 export type Trade = Read<typeof Trade>;
 
@@ -194,6 +210,7 @@ export type Miscalibration = Read<typeof Miscalibration>;
 export const Assessment = record({
   metric: anyText,
   examples: number,
+  effective_examples: optional(number),
   tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   scores: mapOf(number),
   baseline: mapOf(number),
@@ -208,6 +225,9 @@ export const Assessment = record({
   worst: orElse(listOf(WorstExample), []),
   caveats: orElse(listOf(anyText), []),
   clients: optional(number),
+  sources: optional(number),
+  are_periods: orElse(flag, false),
+  is_weighted: orElse(flag, false),
   untrained: orElse(listOf(anyText), []),
   image_model: optional(anyText),
   by_client: optional(ClientResults),
@@ -879,6 +899,7 @@ export type Attention = Read<typeof Attention>;
 export const FoundExamples = record({
   examples: number,
   right: number,
+  worth: orElse(number, 1),
 });
 export type FoundExamples = Read<typeof FoundExamples>;
 
@@ -893,6 +914,7 @@ export type TrainingData = Read<typeof TrainingData>;
 export const Yardstick = record({
   metrics: orElse(mapOf(number), {}),
   test_examples: orElse(number, 0),
+  effective_examples: optional(number),
   deviation: orElse(number, 0),
   classes: orElse(mapOf(FoundExamples), {}),
   training: TrainingData,

@@ -75,7 +75,7 @@ def test_classes_have_the_weighted_figures_of_scikit_learn():
     given = {"sample_weight": WEIGHTS}
     chosen = LOGITS.argmax(1)
     spec = THREE.model_copy(update={"metrics": ("accuracy", "f1_score", "auc"), "loss": "softmax_cross_entropy"})
-    metrics = evaluate(Echo(spec), {}, LOGITS, {"y": CLASSES, SAMPLE_WEIGHT: WEIGHTS})
+    metrics = evaluate(Echo(spec), {}, LOGITS, {SPEC.y[0].name: CLASSES, SAMPLE_WEIGHT: WEIGHTS})
     chances = softmax(LOGITS.astype(float), 1)
     assert metrics == pytest.approx(
         {
@@ -116,7 +116,7 @@ def test_numbers_have_the_weighted_figures_of_scikit_learn():
 def test_equal_weights_change_nothing_and_weights_of_zero_are_refused():
     plain = assess_answers(THREE, {}, CLASSES, LOGITS)
     assert assess_answers(THREE, {}, CLASSES, LOGITS, beside={SAMPLE_WEIGHT: np.full(ROWS, 3.0)}) == plain
-    weightless = {"y": CLASSES, SAMPLE_WEIGHT: np.zeros(ROWS)}
+    weightless = {SPEC.y[0].name: CLASSES, SAMPLE_WEIGHT: np.zeros(ROWS)}
     assert evaluate(Echo(THREE), {}, LOGITS, weightless, only_defined=True) == {}
     with pytest.raises(DataInvalid, match="all 300 test examples have the sample_weight 0"):
         evaluate(Echo(THREE), {}, LOGITS, weightless)
@@ -160,7 +160,7 @@ def test_the_verdict_counts_sources():
     assert as_rows.miscalibration is not None
     assert found.miscalibration is None
     assert found.effective_examples == pytest.approx(24)
-    assert "on 192 test examples of 24 sources (" in summary_of(found)
+    assert "on 192 test examples of 24 sources," in summary_of(found)
     alone = assess_answers(THREE, {}, truth, answers, beside={SOURCES: 0 * sources})
     assert (alone.intervals, alone.miscalibration) == ({}, None)
     assert "of one source, which cannot show how much sources differ" in summary_of(alone)
@@ -168,7 +168,7 @@ def test_the_verdict_counts_sources():
 
 def test_an_assessment_that_has_only_clients_still_names_them():
     stored = assess_answers(THREE, {}, CLASSES, LOGITS).model_dump() | {"clients": 5}
-    assert "300 test examples of 5 clients (" in summary_of(Assessment(**stored))
+    assert "300 test examples of 5 clients," in summary_of(Assessment(**stored))
 
 
 @pytest.mark.parametrize("count", [4, 10, 40])
