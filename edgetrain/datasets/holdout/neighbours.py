@@ -74,6 +74,31 @@ def are_ordered(x: Array, y: Array, order: Array | None = None) -> bool:
     return is_logged or find_overlap(x) is not None
 
 
+def are_ordered_together(clients: Sequence[tuple[Array, Array]]) -> bool:
+    """Return whether clients that are too small for `are_ordered` show an order together.
+
+    Each row is compared with its neighbour, and with any row of its own client and class.
+    """
+    if sum(len(y) for _, y in clients) <= MIN_PAIRS:
+        return False
+    columns = spread_evenly(clients[0][0][0].size, MAX_COLUMNS)
+    rows = np.concatenate([x.reshape(len(x), -1)[:, columns] for x, _ in clients]).astype(np.float64)
+    labels = np.concatenate([y.reshape(len(y), -1)[:, 0] for _, y in clients])
+    owners = np.repeat(np.arange(len(clients)), [len(y) for _, y in clients])
+    ranks, are_classes = read_labels(labels)
+    draws = np.random.default_rng(0).random(len(rows))
+
+    def compare(values: Array, groups: Array) -> Array:
+        orders = np.argsort(groups, kind="stable"), np.lexsort((draws, groups))
+        is_pair = np.diff(np.sort(groups)) == 0
+        near, apart = (np.abs(np.diff(values[order], axis=0))[is_pair] for order in orders)
+        return _compare_distances(near, apart) if is_pair.sum() >= MIN_PAIRS else np.zeros(1, np.bool_)
+
+    if not compare(ranks[:, None], owners)[0] or is_sorted_in_groups(labels):
+        return False
+    return bool(compare(rows, owners * len(rows) + ranks * are_classes).mean() > ALWAYS_ENOUGH)
+
+
 def is_sorted_in_groups(y: Array) -> bool:
     """Return whether numbers are sorted within groups, such as prices by town. A countdown has even steps instead."""
     labels = y.reshape(len(y), -1)[:MAX_ROWS, 0]

@@ -9,7 +9,7 @@ All clients of a data set get the same kind of source, which the first ones deci
 from collections import Counter, deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import chain
+from itertools import chain, compress
 from typing import Any, Final, Literal
 
 import numpy as np
@@ -19,7 +19,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, take_rows
 from edgetrain.datasets.holdout.id_names import Naming
 from edgetrain.datasets.holdout.ids import MIN_IDS, do_repeat
-from edgetrain.datasets.holdout.neighbours import are_clients_sources, read_labels
+from edgetrain.datasets.holdout.neighbours import are_clients_sources, are_ordered_together, read_labels
 from edgetrain.datasets.holdout.row_stretches import cut_stretches, mark_later, name_stretches
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
@@ -34,6 +34,8 @@ MAX_CLIENTS: Final = 100
 MAX_BYTES: Final = 2**25
 #: The data are ordered if more than this share of the examples belong to clients whose rows are.
 ENOUGH: Final = 0.25
+#: Clients with up to this many rows may be too small to show their order alone.
+MAX_SMALL: Final = 64
 #: A run of one label is cut if it has more than this share of its class, which could otherwise not have both sides.
 #: For numbers, it is this share of a client's rows.
 MAX_RUN: Final = 0.4
@@ -199,7 +201,10 @@ class RowSources:
         if may_test_clients and are_clients_sources([rows.examples[:2] for rows in clients]):
             return _Plan("clients")
         sizes = np.array([len(rows.examples[1]) for rows in clients])
-        if sizes @ [timeline.is_ordered for timeline in timelines] <= ENOUGH * sizes.sum():
+        is_ordered = np.array([timeline.is_ordered for timeline in timelines], np.bool_)
+        is_small = sizes <= MAX_SMALL
+        is_ordered |= is_small & are_ordered_together([rows.examples[:2] for rows in compress(clients, is_small)])
+        if sizes[is_ordered].sum() <= ENOUGH * sizes.sum():
             return _Plan("rows")
         labels = [_take_first_label(rows.examples[1]) for rows in clients]
         share = hold_out.share

@@ -282,6 +282,14 @@ def test_blocks_without_an_id_stay_whole_and_every_class_is_tested(is_by_class):
     assert_people_apart(training, test)
 
 
+def test_small_clients_show_their_blocks_together():
+    frame = visits(150, 6, is_shuffled=False, ward=lambda one: f"w{one // 5}")
+    _, _, training, test = read(frame, client_column="ward")
+    assert_people_apart(training, test)
+    single = visits(900, 1, ward=lambda one: f"w{one // 30}")
+    assert read(single.sort_values(["label", "a"]), client_column="ward")[1] is None
+
+
 def test_a_log_that_changes_is_never_tested_on_trained_rows():
     frame = log(3000)
     x, y = frame[[*"abc"]].to_numpy(np.float32), 1 * (frame.label == "yes").to_numpy()
