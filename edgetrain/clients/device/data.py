@@ -201,24 +201,20 @@ class DataFolder:
         `KeptSides.divide`. Raises as `examples` and `_read_with_trainer` do.
         """
         division = Division(spec=spec, settings=self._settings, is_private=is_private)
-        if trainer is None:
+        own = None if trainer is None else self._read_with_trainer(*trainer)
+        if own is None:
             drawn = self.examples(spec, least_tests, is_private=is_private)
-            read = self._read_as
             if self._divided is not None and self._divided[1] is drawn:
                 division = self._divided[0]
         else:
-            own = self._read_with_trainer(*trainer)
             drawn = self._for_run(_undo_draw(own), own, least_tests)
             division = division.model_copy(update={"numbering": number_items(self._path, own)})
-
-            def read(_: Division) -> ClientExamples:
-                return own
-
         if not len(drawn.test_x):
             division = division.without_tests()
         wanted = (sides, division, least_tests, before)
         if self._kept is None or self._kept[0] is not drawn or self._kept[1] != wanted or sides.has_changed():
             self._kept = None
+            read = self._read_as if own is None else lambda _: own
             self._kept = drawn, wanted, sides.divide(drawn, division, read, least_tests or 0, before)
         divided = self._kept[2]
         self._tell(divided.examples.notes[len(drawn.notes) :])

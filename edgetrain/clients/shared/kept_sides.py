@@ -151,9 +151,9 @@ class KeptSides:
             why = (
                 f"the files have changed, and with them perhaps the numbers of the items (to avoid this, {FOR_METRICS})"
             )
-        kept = f"Examples keep their sides. The test set has {len(examples.test_x):,}"
+        kept = f"Examples keep their sides: the test set has {len(examples.test_x):,}"
         if trained:
-            kept += f", and {trained:,} others are not tested, because {why}"
+            kept += f". It lacks {trained:,} that a new draw would take, because {why}"
         if examples.test_group >= max(min_people, 1):
             return kept
         return f"{kept}. That is too few: add new data, or, if no earlier version is used any more, run {self._afresh}"

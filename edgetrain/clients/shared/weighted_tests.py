@@ -10,9 +10,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
-from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.one_client import ClientExamples
-from edgetrain.models.runtime.own_data import as_array
 
 
 def drop_weightless_tests(examples: ClientExamples) -> ClientExamples:
@@ -20,14 +18,10 @@ def drop_weightless_tests(examples: ClientExamples) -> ClientExamples:
     weights = examples.test_y.get(SAMPLE_WEIGHT)
     if weights is None or weights.all():
         return examples
-    kept = weights.reshape(len(weights), -1).any(1)
-    return replace(
-        examples,
-        test_x=as_array(examples.test_x)[kept],
-        test_y={name: values[kept] for name, values in examples.test_y.items()},
-        test_persons=take_rows(examples.test_persons, kept),
-        test_files=take_rows(examples.test_files, kept),
-    )
+    trains = np.arange(len(examples.x) + len(weights)) < len(examples.x)
+    tests = ~trains
+    tests[len(examples.x) :] = weights.reshape(len(weights), -1).any(1)
+    return examples.redivide(trains, tests)
 
 
 def pool_test_weights(examples: ClientExamples, min_group: int) -> ClientExamples:
