@@ -18,13 +18,10 @@ from typing import Final
 from edgetrain.clients.shared.kept_sides import Divided, KeptSides
 from edgetrain.clients.shared.results import list_versions
 from edgetrain.common.reading_options import ReadingOptions
-from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_groups import INPUT_OPTIONS, POLICY_READING
 from edgetrain.common.text.option_words import Words, as_flag
-from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
+from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.contracts.sites.divisions import Division
-from edgetrain.datasets.holdout.id_names import Naming, judge_name
-from edgetrain.datasets.holdout.ids import choose_by_name
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut
 from edgetrain.datasets.logs.opening import open_without_task
@@ -32,6 +29,7 @@ from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_re
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.row_ids import choose_people_by_name
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.base import FileFormat
 from edgetrain.inputs.registry import list_owner_formats, list_readers
@@ -40,7 +38,6 @@ from edgetrain.inputs.tables.sheets import is_parquet
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.models.runtime.own_data import OwnData, Reader
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.tasks.base import columns_of
 
 #: The settings that apply to every format.
 ALWAYS: Final = ("format", "test_share", "test_by")
@@ -97,11 +94,7 @@ def _find_ids_by_name(path: Path, spec: TaskSpec, options: SiteData) -> str | No
         folder = open_owner_folder(path, options, "owner")
         task = make_reader_task(spec)
         names = folder.source(task).list_columns() if folder.format(task) in ("csv", "npz") else ()
-    columns = columns_of(task)
-    if columns is not None and columns.sources in names:
-        return columns.sources
-    inputs = {*map(plain, (*(columns.names if columns else ()), *spec.preprocessing.get(INPUT_NAMES, ())))}
-    return choose_by_name([name for name in names if plain(name) not in inputs and judge_name(name) > Naming.THING])
+    return choose_people_by_name(task, names)
 
 
 def name_test_unit(options: SiteData, examples: ClientExamples) -> str:

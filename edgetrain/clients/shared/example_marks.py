@@ -15,12 +15,13 @@ import numpy as np
 
 from edgetrain.clients.shared.side_record import UNSEEN, Chapter, find_lowest, look_up
 from edgetrain.common.array_types import Array
+from edgetrain.common.equal_rows import Keys, Mask, hash_rows
 from edgetrain.contracts import SOURCES
 from edgetrain.contracts.sites.divisions import Division
+from edgetrain.datasets.holdout.sources import name_sources
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.models.runtime.own_data import Inputs, OwnData
-from edgetrain.tasks.example_identity import Keys, Mask, hash_contents, hash_rows
 
 
 class Marks:
@@ -61,7 +62,7 @@ class Marks:
         examples = np.arange(len(self.is_test))
         if self._files is None or self.examples.is_from_arrays:
             return self._inputs, examples
-        names = {file: hash_contents([bytes(file)])[0] for file in set(self._files)}
+        names = {file: name_sources([ascii(file)]).view(np.uint64)[0] for file in set(self._files)}
         files = np.fromiter((names[file] for file in self._files), np.uint64, len(examples))
         if self._lines is None:
             return files, examples

@@ -25,6 +25,7 @@ from edgetrain.clients.shared.side_record import (
     write_record,
 )
 from edgetrain.common.array_types import Array
+from edgetrain.common.equal_rows import Keys, Mask
 from edgetrain.contracts.sites.divisions import Division, UnrecordedTraining
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.one_client import ClientExamples
@@ -33,7 +34,6 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.storage.base import ObjectStore
-from edgetrain.tasks.example_identity import Keys, Mask
 
 #: The most keys that a chapter keeps although the data no longer give them. They matter if an example is put back.
 MAX_ABSENT: Final = 100_000

@@ -5,11 +5,14 @@ The column of ids is the one that the user names, or else the one that the task 
 """
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import Final
 
+from edgetrain.common.text.names import plain
+from edgetrain.contracts import INPUT_NAMES
+from edgetrain.datasets.holdout.id_names import Naming, judge_name
 from edgetrain.datasets.holdout.ids import IdFinder, choose_by_name, read_ids
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources
@@ -17,12 +20,22 @@ from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.tables.encoder import EncodedTable
 from edgetrain.datasets.tables.files import TableOptions
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.tasks.base import Task, columns_of
 
 #: The first tables decide, until they have this many cells. An id may be once in each, so there are at least two.
 MAX_CELLS: Final = 2_000_000
 MIN_TABLES: Final = 2
 
 _Read = tuple[EncodedTable, ClientRows]
+
+
+def choose_people_by_name(task: Task, names: Sequence[str]) -> str | None:
+    """Return the column that a task has recorded as its sources, or else an unused one that is named like people."""
+    columns = columns_of(task)
+    if columns is not None and columns.sources in names:
+        return columns.sources
+    inputs = {*map(plain, (*(columns.names if columns else ()), *task.preprocessing.get(INPUT_NAMES, ())))}
+    return choose_by_name([name for name in names if plain(name) not in inputs and judge_name(name) > Naming.THING])
 
 
 class TableIds:
