@@ -17,7 +17,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
-from edgetrain.common.intervals import Z, compute_margin
 
 #: A client leaves the shared model if its judging examples and its training examples gain this many standard
 #: errors together.
@@ -32,6 +31,9 @@ MAX_LOSS_ALONE: Final = 1.0
 #: In `weigh_candidates`, the squared deviations of a candidate's differences from the best one count only up to this
 #: share of the best one's squared losses.
 MAX_SPREAD: Final = 0.3
+#: The standard error over sources counts by this share. A client has few, and often gains on only one of them, which
+#: is one standard error however large the gain. A wrong choice costs far less than missing all such gains.
+SOURCE_ERROR_SHARE: Final = 0.5
 
 
 def is_clear_gain(gain: float, measure_difference: Callable[[], float]) -> bool:
@@ -88,21 +90,17 @@ class Judge:
 
         The squared deviations of the terms from their mean count up to a sum of `max_squares`.
         """
-        examples = terms.shape[-1]
         # Examples that count as one widen the variance by their number.
-        variance = self.repeats * np.minimum(terms.var(-1) * examples, max_squares)
-        min_spread = self.min_spread
+        variance = self.repeats * np.minimum(terms.var(-1) * terms.shape[-1], max_squares)
         if self.sources is not None:
             deviations = self._sum_by_source(terms - terms.mean(-1, keepdims=True))
             count = deviations.shape[-1]
             if count < 2:
                 return np.full(terms.shape[:-1], np.inf)
-            # A few sources may agree by chance, so their spread is widened as by Student's t.
-            widening = count / (count - 1) * (compute_margin(1, count) / Z) ** 2
-            variance = np.maximum(variance, widening * np.minimum(np.square(deviations).sum(-1), max_squares))
-            min_spread *= examples / count
+            over_sources = count / (count - 1) * np.minimum(np.square(deviations).sum(-1), max_squares)
+            variance = np.maximum(variance, SOURCE_ERROR_SHARE**2 * over_sources)
         # The tiny term prevents a division by 0.
-        return np.asarray(np.sqrt(variance + min_spread**2 + 1e-200))
+        return np.asarray(np.sqrt(variance + self.min_spread**2 + 1e-200))
 
     def _sum_by_source(self, terms: Float64) -> Float64:
         """Return the sums [..., sources] of `terms` [..., examples]."""

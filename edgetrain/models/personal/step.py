@@ -42,7 +42,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 MIN_TRAINING_EXAMPLES: Final = limits.MIN_GROUP
 MIN_JUDGING_EXAMPLES: Final = 5
 #: With fewer held-out sources, a cross-validation on the training examples chooses.
-MIN_JUDGING_SOURCES: Final = 5
+MIN_JUDGING_SOURCES: Final = 3
 
 
 class _TooFewExamples(Exception):

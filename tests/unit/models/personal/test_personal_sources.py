@@ -2,7 +2,7 @@
 
 import numpy as np
 import pytest
-from scipy.stats import t, ttest_rel
+from scipy.stats import ttest_rel
 from sklearn import linear_model
 from sklearn.model_selection import LeaveOneGroupOut, cross_val_predict
 
@@ -10,7 +10,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.models.personal.choosing import Judge
+from edgetrain.models.personal.choosing import SOURCE_ERROR_SHARE, Judge
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.folds import split_examples
 from edgetrain.models.personal.losses import measure_models
@@ -109,12 +109,12 @@ def test_a_ridge_regression_leaves_out_whole_sources_as_scikit_learn_does():
     np.testing.assert_allclose(fit.weights[:, 0], peers[best].fit(x, y[:, 0]).coef_, atol=1e-9)
 
 
-@pytest.mark.parametrize("rows", [2, 50])
-def test_a_gain_is_a_paired_t_test_over_sources(rows):
+@pytest.mark.parametrize("rows", [5, 50])
+def test_more_rows_of_the_same_sources_make_no_gain_clearer(rows):
     losses = np.random.default_rng(0).random((2, 6))
-    wanted = ttest_rel(losses[1], losses[0]).statistic * 1.96 / t.ppf(0.975, 5)
+    wanted = ttest_rel(losses[1], losses[0]).statistic / SOURCE_ERROR_SHARE
     gain = Judge(sources=np.arange(6).repeat(rows)).measure_gain(*losses.repeat(rows, 1))
-    assert gain == pytest.approx(wanted, rel=1e-3)
+    assert gain == pytest.approx(wanted)
     assert Judge(sources=np.zeros(rows)).measure_gain(np.zeros(rows), np.ones(rows)) == 0
 
 
