@@ -292,8 +292,8 @@ class ClassFolders(RecordingSource):
             self._task, where, np.concatenate(examples), np.repeat(found.classes[rows], counts)
         )
         paths = np.repeat(np.array([file.path for file in files], object), counts)
-        keys = np.concatenate(sources) if found.has_sources else None
-        return ClientPart(client, held_out, x, labels, persons=persons, files=paths, sources=keys)
+        joined = np.concatenate(sources) if found.has_sources else None
+        return ClientPart(client, held_out, x, labels, persons=persons, files=paths, sources=joined)
 
 
 def _describe_file(file: Sorted) -> list[str]:

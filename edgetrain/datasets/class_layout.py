@@ -31,7 +31,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.formats import FORMATS, find_formats, other_format
 from edgetrain.datasets.class_names import are_classes_second, note_spellings
-from edgetrain.datasets.holdout.file_names import NamedFile, refuse_source_column
+from edgetrain.datasets.holdout.file_names import NamedFile, are_source_folders, refuse_source_column
 from edgetrain.datasets.labels.base import FOLDERS, Found, Labelling, LabelOptions
 from edgetrain.datasets.labels.choosing import LabelSearch, advise_label_places
 from edgetrain.datasets.labels.paths import label_by_folders
@@ -239,7 +239,7 @@ def _choose_labelling(
     if owner is not None:
         has_owners = classes is not None and are_classes_second(folder, {(*one.folders,) for one in found}, classes)
     elif clients is None and not search.are_logs and all(one.split is None for one in found):
-        has_owners = any(len(one.folders) > 1 for one in found)
+        has_owners = any(len(one.folders) > 1 for one in found) and not _have_sources(found)
     else:
         has_owners = not _are_classes(found)
     by_folders = label_by_folders(found, has_owners=has_owners)
@@ -353,10 +353,16 @@ def _list_files(folder: Path, wanted: ClassFiles) -> tuple[list[Path], list[Path
 def _are_classes(found: Sequence[Found]) -> bool:
     """Return whether each first folder directly contains a file. A class's folder does, and a client's does not.
 
-    Names are compared in their `plain` form, which ignores letter case and extra spaces.
+    Folders of clips or people show classes too. Names are compared in their `plain` form, which ignores letter case.
     """
     with_files = {plain(names[0]) for _, _, names in found if len(names) == 1}
-    return all(plain(names[0]) in with_files for _, _, names in found if names)
+    return all(plain(names[0]) in with_files for _, _, names in found if names) or _have_sources(found)
+
+
+def _have_sources(found: Sequence[Found]) -> bool:
+    """Return whether the layout is `CLASS/SOURCE/FILE`, with a subfolder for each clip or person."""
+    subfolders = {(*names,) for _, _, names in found if len(names) > 1}
+    return are_source_folders({(names[0], "/".join(names[1:])) for names in subfolders})
 
 
 def _in_two_splits(files: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:

@@ -6,7 +6,7 @@ recording that its name or its subfolder gives. Plain numbering, as in `cat.123.
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from edgetrain.common.text.names import plain
@@ -33,10 +33,8 @@ NUMBERED_COPY: Final = re.compile(r"(aug(?:mented)?_+\d+)_\d+")
 FRAME: Final = re.compile(
     r"(.*?)(?:(?<![a-z])(?:frame|frm|slice)[ _.-]*|[_.](?:mp4|mov|avi|mkv|webm|m4v)[_-]+|(?<=\d)[_-]f)\d+(?![a-z]).*"
 )
-_MEMBERS: Final = (
-    "patient|pat|subject|subj|sub|person|participant|speaker|spk|user|case|lesion|study"
-    "|video|vid|clip|scene|sequence|seq|session|recording|rec"
-)
+_CLIPS: Final = "video|vid|clip|sequence|seq|session|recording|rec"
+_MEMBERS: Final = f"patient|pat|subject|subj|sub|person|participant|speaker|spk|user|case|lesion|study|scene|{_CLIPS}"
 #: A word for a person or a recording, with a number, and more after it. The group ends with that number.
 MEMBER: Final = re.compile(rf"(.*?(?<![a-z])(?:{_MEMBERS})[ _-]?\d+)(?!\d)[ _.-]*[^\W_].*")
 #: The names in ESC-50, Speech Commands, UrbanSound, LibriSpeech and RAVDESS. The group is the recording or speaker.
@@ -77,6 +75,16 @@ class Naming(NamedTuple):
     original: str
     series: str
     is_frame: bool
+
+
+def are_source_folders(folders: Collection[tuple[str, str]]) -> bool:
+    """Return whether the inner folders of these pairs are clips or people, such as `clip03`, and not classes.
+
+    People who are in several outer folders may be the classes, as at two doors that recognise faces.
+    """
+    inner = [name.lower() for _, name in folders]
+    words = _MEMBERS if len({*inner}) == len(inner) else _CLIPS
+    return len(inner) >= MIN_GUESSED and all(re.fullmatch(rf"(?:{words})[ _-]?\d+", name) for name in inner)
 
 
 def refuse_source_column(column: str | None, why: str) -> None:

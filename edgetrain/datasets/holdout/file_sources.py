@@ -14,7 +14,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.holdout.file_names import NamedFile, Naming, read_names
-from edgetrain.datasets.holdout.frame_order import order_frames, pair_consecutive, rank_names
+from edgetrain.datasets.holdout.frame_order import list_orders, order_frames, pair_consecutive, rank_names
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
@@ -172,7 +172,7 @@ def _find_together(files: Files, share: float) -> FileSources:
         is_camera = find_dominant(groups, files.clients) & (files.clients != "")
         is_long = find_long(groups, files.classes) | (is_camera & ~np.isin(groups, groups[series != ""]))
         for rows in split_rows(groups, is_long):
-            order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=is_frame[rows].all())
+            order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=bool(is_frame[rows].all()))
             if order is None:
                 # These are different photographs of one background.
                 groups[rows], is_long[rows] = named[rows], False
@@ -197,11 +197,12 @@ def _pair_views(files: Files, all_thumbnails: Array, photographs: Array, named: 
     """Return the pairs of images that show one view, or none if they add too little to the grouping `named`."""
     rows = np.unique(photographs)
     thumbnails = all_thumbnails[rows]
-    folders = np.array(["/".join(files.named[row][1:4]) for row in rows.tolist()])
+    folders = np.array(["/".join(files.named[row][2:4]) for row in rows.tolist()])
     # The products are so small that further threads would only wait for each other.
     with loaded_libraries_limited_to(1):
         similar, is_sure = pair_similar(thumbnails, files.classes[rows])
-    consecutive = [pair_consecutive(thumbnails, some[np.argsort(ranks[rows[some]])]) for some in split_rows(folders)]
+    orders = (order for some in split_rows(folders) for order in list_orders(some, ranks[rows], files.classes[rows]))
+    consecutive = [pair_consecutive(thumbnails, order) for order in orders]
     sure = rows[np.concatenate([similar[is_sure], *consecutive])]
     before, after = (len(np.unique(grouping)) for grouping in (named, _link(named, sure)))
     # Once it is certain that the data have frames or altered copies, a missed link does more harm than a false one.
@@ -214,7 +215,8 @@ def _name_groups(groups: Array, contents: Keys, namings: Sequence[Naming]) -> So
     keys = contents.view(np.int64).copy()
     rows = np.flatnonzero([*map(bool, names)])
     keys[rows] = name_sources(names[row] for row in rows.tolist())
-    order = np.lexsort((keys, [not name for name in names], [not naming.series for naming in namings], groups))
+    ranks = np.array([(not naming.series) + (not name) for naming, name in zip(namings, names, strict=True)])
+    order = np.lexsort((keys, ranks, groups))
     distinct, firsts = np.unique(groups[order], return_index=True)
     return np.asarray(keys[order[firsts]][np.searchsorted(distinct, groups)])
 

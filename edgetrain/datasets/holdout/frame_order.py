@@ -11,10 +11,12 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.datasets.holdout.stretches import split_rows
 
 #: An order is one of time if the median distance of neighbours is at most this fraction of that of far images.
 MAX_STEP: Final = 0.35
-#: In such an order, a step of more than this fraction is a cut between two clips.
+#: In such an order, a step is a cut between two clips if it exceeds this fraction of that distance, and also of the
+#: image's variance. Before a fixed camera, a step may be as large as any distance.
 MIN_CUT: Final = 0.5
 #: Fewer images show no order.
 MIN_FRAMES: Final = 8
@@ -27,10 +29,22 @@ def rank_names(names: Sequence[str]) -> Array:
     return np.argsort(np.argsort(padded, kind="stable"))
 
 
+def list_orders(rows: Array, ranks: Array, classes: Array) -> list[Array]:
+    """Return the orders that the images of one origin may have been taken in: of each class, and of all together.
+
+    The latter needs names that are numbered across the classes. Otherwise neighbours are alike through their class.
+    """
+    together = rows[np.argsort(ranks[rows], kind="stable")]
+    orders = [together[some] for some in split_rows(classes[together])]
+    is_mixed = np.count_nonzero(np.diff(classes[together])) >= 2 * len(orders)
+    return [*orders, together] if is_mixed else orders
+
+
 def pair_consecutive(thumbnails: Array, rows: Array) -> Array:
     """Return the pairs [n, 2] of consecutive frames, if these rows are in the order of time, and otherwise none."""
     steps, far = _measure_steps(thumbnails, rows)
-    is_linked = (steps < MIN_CUT * far) & (len(rows) >= MIN_FRAMES and np.median(steps) < MAX_STEP * far)
+    is_cut = steps >= MIN_CUT * np.maximum(far, thumbnails[rows[1:]].var(axis=(1, 2), dtype=np.float32))
+    is_linked = ~is_cut & (len(rows) >= MIN_FRAMES and np.median(steps) < MAX_STEP * far)
     return np.stack([rows[:-1], rows[1:]], axis=1)[is_linked]
 
 

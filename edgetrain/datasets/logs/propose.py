@@ -46,10 +46,12 @@ from edgetrain.datasets.logs.survey import (
     check_first_series,
     describe_given_clock,
     find_slow_channels,
+    read_first_logs,
     survey_clock,
     survey_series_clock,
 )
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS, LINEAR, SMALL, write_forecast_task, write_window_task
+from edgetrain.datasets.logs.window_sides import list_id_columns
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.proposals import explain_settings
 from edgetrain.datasets.public_values import parse_public_values
@@ -104,7 +106,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     elif options.window is not None:
         window_rows = choose_lengths(options, clock.rate)[0]
     # Then the columns, and how windows are cut.
-    survey = _survey_columns(None if logs is None else _hide_clock(logs, clock), request, public, window_rows)
+    surveyed = None if logs is None else _hide_clock(logs, clock, is_forecast=options.ahead is not None)
+    survey = _survey_columns(surveyed, request, public, window_rows)
     named_by_user = public.bounds if public else list_texts(options.keep_column)
     channels, left_out = _choose_channels(logs, survey.columns, [survey.label, *survey.declared, *named_by_user])
     sensors = Sensors(parse_sensors(options.sensors) or ()) if logs is None else logs.sensors
@@ -233,14 +236,18 @@ def _survey_columns(
     return survey_tables(logs, learned, is_forecast=is_forecast, example_rows=window_rows)
 
 
-def _hide_clock(logs: Logs, clock: Clock) -> Logs:
-    """Return the same logs, in which a survey ignores the clock and the names of sensors and series."""
+def _hide_clock(logs: Logs, clock: Clock, *, is_forecast: bool) -> Logs:
+    """Return the same logs, in which a survey ignores the clock, and the names of sensors, series and sources."""
     ignored = [*logs.options.ignored]
     if clock.column is not None:
         ignored.extend(clock.parts or [clock.column])
     if logs.sensors.names:
         ignored.append(logs.sensors.column)
     ignored.extend(name for name in logs.series_columns if name != logs.options.client_column)
+    options = logs.options
+    if options.sources is None and not is_forecast:
+        taken = [*ignored, *options.kept, *filter(None, [options.label_column, options.client_column])]
+        ignored += [name for log in islice(read_first_logs(logs), 1) for name in list_id_columns(log, taken)]
     hidden = copy(logs)
     hidden.options = replace(logs.options, ignored=tuple(ignored))
     return hidden

@@ -53,6 +53,19 @@ def find_id_column(log: Table, taken: Collection[int | None], length: int) -> st
     return choose_by_name([log.names[at] for at in lasting])
 
 
+def list_id_columns(log: Table, taken: Collection[str]) -> list[str]:
+    """Return the columns that must not become a new task's inputs, because they name people or recordings.
+
+    A word for a thing is not enough, since `battery` may be a measurement.
+    """
+    free = [name for name in log.names if log.find(name) not in {*map(log.find, taken)}]
+    return [
+        name
+        for name in free
+        if judge_name(name) > Naming.THING or (judge_name(name) == Naming.THING and name.lower().endswith("id"))
+    ]
+
+
 class WindowSides:
     """The choices during one reading of labelled logs, client by client."""
 
@@ -83,7 +96,7 @@ class WindowSides:
         else:
             tested[whole] = draw_sources(recordings[whole], hold_out.seed) < share
         if is_long.any():
-            tested[is_long] = _choose_later(ClientWindows(*(values[is_long] for values in windows)), share, end)
+            tested[is_long] = _choose_later(ClientWindows._make(values[is_long] for values in windows), share, end)
         sources = _cut_stretches(windows, is_long, tested)
         self._whole.update(np.unique(sources[whole]).tolist())
         self._stretches += len(np.unique(sources[is_long]))

@@ -96,7 +96,9 @@ def test_pixels_show_a_source_whose_names_say_nothing(tmp_path, change, owner):
 
 
 @owners
-@pytest.mark.parametrize("form", ["{0}/clip{1}_frame_{2}.png", "train/{0}/visit{1}/{2}.png", "{0}/p{1}_{2}.png"])
+@pytest.mark.parametrize(
+    "form", ["{0}/clip{1}_frame_{2}.png", "train/{0}/visit{1}/{2}.png", "{0}/clip{1}/{2}.png", "{0}/p{1}_{2}.png"]
+)
 def test_names_show_a_source_whose_pixels_say_nothing(tmp_path, form, owner):
     sources = {
         save(scene([at, step]), tmp_path / form.format(CLASSES[at % 2], at, step)): at
@@ -136,6 +138,17 @@ def test_one_video_is_tested_on_one_end(tmp_path, name, owner):
     assert min(tested) > max(trained) or (name is scramble and max(tested) < min(trained))
     assert (len(tested), "later frames are tested" in note) == (40, True)
     assert count_sources([part for part in parts if part.held_out]) == 4
+
+
+def test_a_fixed_camera_is_tested_on_later_frames(tmp_path):
+    for at in range(160):
+        image = scene(0)
+        left, top = (30 + 28 * np.sin([at / 9, at / 14])).tolist()
+        ImageDraw.Draw(image).ellipse((left, top, left + 16, top + 16), fill="white")
+        save(image, tmp_path / CLASSES[at // 10 % 2] / f"{at:04}.jpg")
+    parts, _ = read(tmp_path)
+    trained, tested = (collect(parts, split, lambda file, _: int(file.stem)) for split in ("train", "test"))
+    assert max(trained) < min(tested)
 
 
 def test_a_sources_key_does_not_depend_on_other_files_or_clients(tmp_path):

@@ -96,3 +96,9 @@ def test_a_device_counts_the_rows_of_a_log_that_is_still_written(tmp_path):
 def test_a_counter_with_a_gap_is_no_clock_either(propose):
     settings = read_settings(propose(LOG.assign(time=ROWS), window="1s", rate="20", missing="0"))
     assert settings.time_column is None
+
+
+def test_a_column_of_ids_is_no_channel_unless_it_is_kept(propose):
+    log = LOG.assign(subject=ROWS // 50 % 5, battery=90 - ROWS // 100)
+    assert read_settings(propose(log, window="1s")).channels == ("a", "T", "battery")
+    assert "subject" in read_settings(propose(log, window="1s", keep_column="subject")).channels
