@@ -106,7 +106,8 @@ def name_test_unit(options: SiteData, examples: ClientExamples) -> str:
 
 def number_items(folder: Path, examples: ClientExamples) -> str | None:
     """Return a value that stays the same while the items of a trainer's `read` keep their numbers; None without one."""
-    x, test_x = examples.x, examples.test_x
+    x = examples.x
+    test_x = examples.test_x
     if not isinstance(x, OwnData) or not isinstance(test_x, OwnData):
         return None
     if x.reading != test_x.reading:

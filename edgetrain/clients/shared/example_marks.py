@@ -44,11 +44,12 @@ class Marks:
         #: The column whose ids have one side each.
         self.id_column = None if self._divides_sources else examples.id_column
         self._encoding = division.encoding
+        self._protects_people = division.is_private and division.settings.named_persons is not None
 
     @cached_property
     def _inputs(self) -> Keys:
-        x, test_x = self.examples.x, self.examples.test_x
-        return np.concatenate([_identify_inputs(x, is_test=False), _identify_inputs(test_x, is_test=True)])
+        training = _identify_inputs(self.examples.x, is_test=False)
+        return np.concatenate([training, _identify_inputs(self.examples.test_x, is_test=True)])
 
     @cached_property
     def keys(self) -> list[Keys]:
@@ -88,15 +89,17 @@ class Marks:
     def recall(self, chapter: Chapter, present: "Marks") -> Array:
         """Return each example's lowest state in a chapter. `present` is the reading whose sides are being chosen."""
         kinds = self.keys
-        # Two people may have equal rows, so only their ids count if the chapter has these.
+        divided = present._divided
         if present.has_ids_of(chapter.division) and self._sources is not None:
-            kinds = [self._sources]
+            # Two people may have equal rows. Other rows count too, because an export may have new pseudonyms.
+            divided = self._find_on_both_sides(self._inputs)
+            kinds = [self._sources] if self._protects_people else kinds
         found = []
         for keys in kinds:
             states = look_up(keys, chapter.keys, chapter.states)
             # Under another encoding, a file that is cut in two may have been cut elsewhere.
             if keys is self._sources or chapter.division.encoding == present._encoding:
-                states = np.where(np.isin(keys, present._divided), UNSEEN, states)
+                states = np.where(np.isin(keys, divided), UNSEEN, states)
             found.append(states)
         return np.asarray(np.min(found, axis=0))
 

@@ -37,6 +37,7 @@ ALLOWED = {
     "the file is in memory, or the call writes none": {
         "cli/demos/photographs.py": 1,
         "clients/device/training.py": 1,
+        "clients/shared/side_record.py": 3,
         "clients/site/worker.py": 2,
         "datasets/synthetic/scenes.py": 2,
         "deployment/packaging/archive.py": 1,

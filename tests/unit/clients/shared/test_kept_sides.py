@@ -245,6 +245,14 @@ def test_a_patient_has_one_side_by_default_and_the_same_at_every_owner(owner, is
     assert examples.test_group == len(examples.test_x) // 4
 
 
+@pytest.mark.parametrize("is_private", [False, True])
+def test_patients_keep_their_sides_under_new_pseudonyms(owner, is_private):
+    write_visits(owner, 100)
+    before = sides(owner.train(FIRST, is_private=is_private))
+    write_table(owner.data / "a.csv", range(400), patient_id=[f"Q{row // 4:04}" for row in range(400)])
+    assert sides(owner.train(FIRST, is_private=is_private)) == before
+
+
 def test_none_turns_sources_off(owner):
     write_visits(owner, 100)
     examples = owner.train(FIRST, person_column="none")
