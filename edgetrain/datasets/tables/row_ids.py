@@ -10,6 +10,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final
 
+import numpy as np
+
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import INPUT_NAMES
 from edgetrain.datasets.holdout.id_names import Naming, judge_name
@@ -20,6 +22,7 @@ from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.tables.encoder import EncodedTable
 from edgetrain.datasets.tables.files import TableOptions
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task, columns_of
 
 #: The first tables decide, until they have this many cells. An id may be once in each, so there are at least two.
@@ -48,6 +51,7 @@ class TableIds:
         # Whoever asks for the last rows tests on the same people again.
         self._is_off = self._named is None and (hold_out.sources == NO_SOURCES or hold_out.last)
         self._recorded = form.columns.sources if form.columns else None
+        self._is_owner = options.owner is not None
         self._has_clients = options.clients is None
         self._column: str | None = None
 
@@ -98,4 +102,20 @@ class TableIds:
                 break
         if first and self._column is None:
             self._column = finder.find(self._label, first[0][0].unused)
+            if self._is_owner and self._column is not None:
+                self._column = self._check_counter(self._column, [encoded.table for encoded, _ in first])
         return chain((first.popleft() for _ in range(len(first))), tables)
+
+    def _check_counter(self, column: str, tables: Sequence[Table]) -> str | None:
+        """Return the column, unless it only numbers the rows of each of an owner's files anew."""
+        places = [table.find(column) for table in tables]
+        if not all(
+            place is not None and (np.diff(table.numbers(place).values) == 1).all()
+            for table, place in zip(tables, places, strict=True)
+        ):
+            return column
+        # As between clients, such numbers are ids only if their rows are alike.
+        finder = IdFinder()
+        for number, table in enumerate(tables):
+            finder.add(table, str(number))
+        return column if judge_name(column) == Naming.PERSON else finder.find(self._label, [column])

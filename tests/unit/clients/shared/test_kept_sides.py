@@ -253,6 +253,13 @@ def test_patients_keep_their_sides_under_new_pseudonyms(owner, is_private):
     assert sides(owner.train(FIRST, is_private=is_private)) == before
 
 
+@pytest.mark.parametrize(("name", "found"), [("id", None), ("patient_id", "patient_id")])
+def test_numbers_that_begin_anew_in_each_export_are_no_sources(owner, name, found):
+    for month in range(3):
+        write_table(owner.data / f"{month}.csv", range(100 * month, 100 * month + 100), **{name: np.arange(100)})
+    assert owner.divide(FIRST).examples.id_column == found
+
+
 def test_none_turns_sources_off(owner):
     write_visits(owner, 100)
     examples = owner.train(FIRST, person_column="none")
