@@ -119,12 +119,12 @@ class TrainedExamples:
         # A model that was tested on later examples is meant for the sources that it knows.
         if parts[0].sources is not None and not any(map(tests_later, self.indexes)):
             sources = np.concatenate([part.sources for part in parts if part.sources is not None])
-            if are_enough(np.count_nonzero(~trained), len(trained)):
+            if are_enough(int((~trained).sum()), len(trained)):
                 remedy += f", or give {option('sources', 'none')} if it is meant for the sources that it knows"
             trained = np.isin(sources, sources[trained]) | self.known.find(sources.view(np.uint64))["trained"]
         # Versions that cut other examples from the files cannot be measured on the same ones.
         self.left_out = trained | self.left_out if len(self.left_out) == len(trained) else trained
-        if not are_enough(np.count_nonzero(~self.left_out), len(trained)):
+        if not are_enough(int((~self.left_out).sum()), len(trained)):
             raise UsageError(
                 f"no figure can be stated, because a measured version has trained on {self.left_out.sum():,} of these "
                 f"{len(trained):,} examples, or on their sources: {remedy}"

@@ -8,10 +8,13 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain import keys
 from edgetrain.common.reporter import Notes
+from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
+from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
@@ -24,6 +27,7 @@ from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.live_version import choose_base
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.validation.new_tests import NotComparable, find_known_tests
+from edgetrain.storage.base import write_record
 from tests.helpers.fakes.workers import without_workers
 
 __all__ = ["without_workers"]  # a fixture
@@ -109,6 +113,29 @@ def test_with_the_same_seed_it_keeps_the_data_and_its_figures(cloud, has_hashes)
     cloud.import_model("trial")
     assert read_index(cloud.federation.data, "crop") == index
     assert cloud.count_tests() == (index.test_examples,) * 2
+
+
+def test_a_simulation_moves_no_example_of_the_tasks_own_versions(cloud):
+    cloud.import_data("first.csv", 0)
+    first = read_index(cloud.federation.data, "crop")
+    lineage = {"dataset_id": first.dataset_id}
+    own = Manifest(task="crop", version=9, created_at="2020", files=(), metrics={}, lineage=lineage)
+    write_record(cloud.federation.models, keys.model_file("crop", 9, keys.MANIFEST_FILE), own)
+    cloud.import_model("trial")
+    cloud.import_data("all.csv", 0)
+    assert find_known_tests(read_index(cloud.federation.data, "crop"), [own], cloud.federation.models.get) == 0
+    new, examples = cloud.count_tests()
+    assert examples > new > 50
+
+
+def test_an_erasure_removes_a_clients_hashes(cloud):
+    cloud.import_data("fresh.csv", 0)
+    cloud.import_model("trial")
+    data = cloud.federation.data
+    client = read_index(data, "crop").clients[0].client
+    assert any(f"/sides/{client}." in key for key in data.keys(""))
+    erase_client(cloud.federation, "crop", client)
+    assert not any(client in key for key in data.keys(""))
 
 
 def test_without_its_own_hashes_it_is_not_comparable(cloud):

@@ -125,7 +125,7 @@ def _other_validation_rows(data: ObjectStore, index: DataIndex, client: str) -> 
         is_other = np.full(count, owner != client)
         # `add` takes inputs and labels, and only the inputs are used.
         sample.add(owner, is_other, is_other)
-    return sample.arrays()[0]
+    return np.asarray(sample.arrays()[0])
 
 
 def _subtract_labels(data: ObjectStore, index: DataIndex, client: str) -> tuple[int, ...]:

@@ -6,6 +6,8 @@ from edgetrain import keys
 from edgetrain.contracts import DatasetPointer, PublishModelRequest, RoundRequest, TrainClientRequest
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.comparison import compare_versions
+from edgetrain.sdk.data.trained_tests import add_private_runs
+from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.publish_model import publish_model
@@ -14,10 +16,14 @@ from edgetrain.server.rounds.train_client import train_client
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.new_tests import find_known_tests
 from tests.helpers.rounds.federation import RUN
 
 #: The first 15 of the 40 test examples.
 KNOWN = f"{2**15 - 1:x}"
+PRIVATE = {"task": "toy", "privacy": {"clip_norm": 1, "noise_multiplier": 1}}
 LINE = "Only new examples count: 25 of 40"
 
 
@@ -77,3 +83,18 @@ def test_without_enough_new_examples_there_is_no_figure(federation, known, why, 
     import_again(federation, known)
     with pytest.raises(InvalidRunInput, match=f"{why}.*start afresh with `edgetrain federate --task toy`"):
         federation.start("refused", rounds=rounds, base_version=1)
+
+
+def test_a_private_version_is_known_by_its_run(federation):
+    import_again(federation, KNOWN)
+    stores = federation.stores
+    run = read_run_record(stores.runs, RUN)
+    private = run.model_copy(update={"input": run.input.model_copy(update={"privacy": parse_input(PRIVATE).privacy})})
+    stores.runs.put(keys.run_record(RUN), private.model_dump_json().encode())
+    index = add_private_runs(wrap_as_federation(stores), read_index(stores.data, "toy"))
+    version = read_manifest(stores.models, "toy", 1)
+    found = [
+        find_known_tests(index, [version.model_copy(update={"lineage": {"run_id": name}})], stores.models.get)
+        for name in (RUN, "later")
+    ]
+    assert found == [int(KNOWN, 16), 0]
