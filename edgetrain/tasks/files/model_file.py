@@ -114,7 +114,8 @@ class ShortTask(Task):
             return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
             (x, y, *weights), (test_x, test_y, *test_weights) = loaded
-            return Examples(x, y, test_x, test_y, *weights, test_sample_weight=next(iter(test_weights), None))
+            weight, test_weight = (next(iter(one), None) for one in (weights, test_weights))
+            return Examples(x, y, test_x, test_y, weight, test_sample_weight=test_weight)
         where = f"task {self.name}"
         x = np.asarray(loaded[0])
         x, y = checked_examples(self, where, x, convert_task_labels(self, where, loaded[1], x))

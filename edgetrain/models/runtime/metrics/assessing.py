@@ -88,9 +88,12 @@ def _count_sources(known: Assessment, clients: Sequence[int], beside: Beside) ->
     """Add what the examples' sources and weights show without any answer."""
     sources = np.asarray(clients) if len(clients) else beside.get(SOURCES)
     given = beside.get(SAMPLE_WEIGHT)
-    if sources is None and given is None:
+    if given is not None:
+        weights = given.reshape(len(given), -1).mean(1, np.float64)
+    elif sources is not None:
+        weights = np.ones(len(sources))
+    else:
         return known
-    weights = np.ones(np.size(sources)) if given is None else given.reshape(len(given), -1).mean(1, np.float64)
     is_counted = weights > 0
     weights = weights[is_counted]
     sizes = weights if sources is None else np.bincount(np.unique(sources[is_counted], return_inverse=True)[1], weights)
@@ -147,8 +150,8 @@ def assess_answers(
         labels[kept],
         answers[kept],
         None if counted is None else counted[kept],
-        [clients[row] for row in kept] if clients else (),
-        [owners[row] for row in kept] if owners else (),
+        [clients[row] for row in kept.tolist()] if clients else (),
+        [owners[row] for row in kept.tolist()] if owners else (),
         None if x is None else x[kept],
         {name: values[kept] for name, values in beside.items()},
     )

@@ -90,5 +90,7 @@ def test_no_comparison_in_the_cloud_measures_a_private_live_version(tmp_path):
     world = with_private_version()
     live = find_model(wrap_as_federation(world.stores), "toy", 1)
     index = read_index(world.stores.data, "toy")
-    result = measure_live(world.stores.models, live, tmp_path, SPEC, np.zeros((1, 3)), np.zeros(1), index)
+    result = measure_live(
+        world.stores.models, live, tmp_path, SPEC, np.zeros((1, 3)), {SPEC.y[0].name: np.zeros(1)}, index
+    )
     assert (result.metrics, "version 1 is private" in result.obstacle) == ({}, True)
