@@ -82,9 +82,13 @@ class ArraySource(ClientSource):
         # If Edgetrain has made up the clients, an example's set must not depend on that division.
         sides.pooled = None if self.has_owners else sum(len(y) for _, y, *_ in self._clients.values())
         sources = RowSources(self._hold_out if self.positions is None else replace(self._hold_out, clients=1))
-        clients = [self._list_rows(client) for client in self._clients]
-        for rows in sources.mark(clients) if self.positions is None else _mark_pooled(clients, self.positions, sources):
-            yield from rows.split(self._task, self._hold_out, sides)
+        clients = map(self._list_rows, self._clients)
+        marked = sources.mark(clients) if self.positions is None else _mark_pooled([*clients], self.positions, sources)
+        for rows in marked:
+            # The division reads the labels itself, and would take the number of a class for a name such as `1`.
+            x, _, weights = rows.examples
+            given = replace(rows, examples=(x, self._clients[rows.client][1], weights))
+            yield from given.split(self._task, self._hold_out, sides)
         self.notes = [*remarks.sentences(), *sources.describe(), *sides.describe_copies()]
 
     def _list_rows(self, client: str) -> ClientRows:
@@ -93,10 +97,8 @@ class ArraySource(ClientSource):
             raise DataFileInvalid(
                 f"client {client} has no weights: expected (x, y, sample_weight) for all clients, or for none"
             )
-        # Whole numbers would look like classes.
-        if self._task.kind == "regression" and y.dtype.kind in "iu":
-            y = y.astype(np.float64)
-        return ClientRows(client, f"client {client}", (x, y, weights[0] if weights else None))
+        where = f"client {client}"
+        return ClientRows(client, where, (*checked_examples(self._task, where, x, y), weights[0] if weights else None))
 
 
 def _mark_pooled(

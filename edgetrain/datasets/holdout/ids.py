@@ -25,6 +25,7 @@ from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import are_compact_dates, are_unix_times
 from edgetrain.inputs.tables.dates import parse_moment
+from edgetrain.inputs.tables.inputs import NUMBERING
 from edgetrain.inputs.tables.persons import NO_PERSON, person_id, person_keys
 from edgetrain.inputs.tables.survey import FEW, MAX_CATEGORIES, WITH_UNIT
 from edgetrain.inputs.tables.table import Table
@@ -176,6 +177,10 @@ class IdFinder:
         clients = np.full(len(rows), _hash(client)) if client_place is None else self._read(sample, client_place)
         places = [sample.names.index(name) if name in sample.names else sample.find(name) for name in self._names]
         values = [np.full(len(rows), np.nan) if place is None else self._read(sample, place) for place in places]
+        for at, name in enumerate(self._names):
+            # Each table numbers its own rows, so equal numbers in two of them mean nothing.
+            if NUMBERING.fullmatch(plain(name)) and np.array_equal(np.diff(values[at]), np.diff(rows)):
+                values[at] = np.full(len(rows), np.nan)
         self._blocks.append(np.stack([draws[rows], clients, *values], 1))
 
     def _read(self, table: Table, place: int) -> Array:

@@ -91,10 +91,13 @@ def are_ordered_together(clients: Sequence[tuple[Array, Array]]) -> bool:
     def compare(values: Array, groups: Array) -> Array:
         orders = np.argsort(groups, kind="stable"), np.lexsort((draws, groups))
         is_pair = np.diff(np.sort(groups)) == 0
-        near, apart = (np.abs(np.diff(values[order], axis=0))[is_pair] for order in orders)
-        return _compare_distances(near, apart) if is_pair.sum() >= MIN_PAIRS else np.zeros(1, np.bool_)
+        near, apart = (np.diff(values[order], axis=0)[is_pair] for order in orders)
+        if len(near) < MIN_PAIRS:
+            return np.zeros(1, np.bool_)
+        is_unsorted = np.minimum((near > 0).sum(0), (near < 0).sum(0)) > BOTH_WAYS * (near != 0).sum(0)
+        return np.asarray(is_unsorted & _compare_distances(np.abs(near), np.abs(apart)))
 
-    if not compare(ranks[:, None], owners)[0] or is_sorted_in_groups(labels):
+    if not compare(ranks[:, None], owners)[0]:
         return False
     return bool(compare(rows, owners * len(rows) + ranks * are_classes).mean() > ALWAYS_ENOUGH)
 

@@ -114,16 +114,10 @@ class _Plan:
 
 
 class RowSources:
-    """Finds the sources during one reading of the data.
+    """Finds the sources during one reading of the data."""
 
-    Args:
-        hold_out: the settings of the test set.
-        is_owner: whether a site or a device reads its own data.
-    """
-
-    def __init__(self, hold_out: HoldOut, *, is_owner: bool = False) -> None:
+    def __init__(self, hold_out: HoldOut) -> None:
         self._hold_out = hold_out
-        self._setting = "person_column" if is_owner else "sources"
         #: What the reader calls the ids that it gives its rows.
         self.column = ""
         #: Whether they are known to be ids. If only a name speaks for that, they also have to repeat.
@@ -180,7 +174,7 @@ class RowSources:
             "stretches": "Neighbouring examples resemble each other, so stretches of them stay together",
         }[self._kinds.most_common(1)[0][0]]
         count = len(np.unique(np.concatenate(self._keys)))
-        return [note_sources(f"{what}: {count:,} sources", option(self._setting, NO_SOURCES))]
+        return [note_sources(f"{what}: {count:,} sources", option("sources", NO_SOURCES))]
 
     def _decide(self, clients: Sequence[ClientRows], count: int) -> _Plan:
         """Return the plan for `count` clients, of which these are the first."""
@@ -190,7 +184,7 @@ class RowSources:
             return _Plan("ids")
         if hold_out.sources == NO_SOURCES:
             return _Plan("rows")
-        clients = [rows for rows in clients if _can_compare(rows)]
+        clients = [rows for rows in clients if len(rows.examples[1]) > 1]
         timelines = [_find_timeline(rows) for rows in clients]
         # Meters of very different sizes have nearly constant labels, too, but a model is for their later days.
         has_series = any(
@@ -250,9 +244,9 @@ class RowSources:
         x, y, _ = rows.examples
         if plan.kind == "ids":
             return rows if rows.sources is not None else replace(rows, sources=hash_rows(x).view(np.int64))
-        if plan.kind == "rows" or not y.ndim:
+        if plan.kind == "rows":
             return replace(rows, sources=None)
-        if plan.kind == "clients" or not _can_compare(rows):
+        if plan.kind == "clients" or len(y) < 2:
             return replace(rows, sources=np.repeat(name_sources([rows.client]), len(y)))
         if (cut := self._cuts.pop(rows.client, None)) is None:
             timeline = _find_timeline(rows)
@@ -268,13 +262,6 @@ def find_test_sources(x: Array, y: Array, sources: str | None) -> Sources | None
     """Return the stretches of a test set that the user has given, if it is ordered. `sources` is the user's option."""
     (rows,) = RowSources(HoldOut(0, sources=sources)).mark([ClientRows("", "", (x, y, None))])
     return rows.sources
-
-
-def _can_compare(rows: ClientRows) -> bool:
-    """Return whether these are several examples of numbers. Invalid arrays are refused when they are divided."""
-    x, y, _ = rows.examples
-    are_numbers = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1]
-    return are_numbers and len(x) > 1 and min(x.size, y.size) > 1
 
 
 def _find_timeline(rows: ClientRows) -> Timeline:
