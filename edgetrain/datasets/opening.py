@@ -302,7 +302,6 @@ class Folder:
                 clients=options.clients,
                 owner=options.owner,
                 sources=options.hold_out.sources,
-                trains=options.trains,
             ),
         )
 

@@ -189,7 +189,6 @@ class LogSource(RecordingSource):
             **asdict(self._tables.options),
             "reading": None,
             "is_log": None,
-            "trains": None,
         }
         options |= {"label_column": [*self._form.learned], "rate": self._rate, "time_column": self._time_column}
         return {

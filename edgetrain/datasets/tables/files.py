@@ -47,7 +47,6 @@ class TableOptions:
         person_column: the column of an owner's tables that says whose each row is.
         texts: the columns of free text.
         sources: the column of the rows' sources, or `NO_SOURCES`. By default it is searched.
-        trains: whether the rows are read for training, and not only for `edgetrain evaluate`.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -61,7 +60,6 @@ class TableOptions:
     person_column: str | None = None
     texts: tuple[str, ...] = ()
     sources: str | None = None
-    trains: bool = True
 
     @property
     def source_column(self) -> str | None:

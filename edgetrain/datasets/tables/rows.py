@@ -135,7 +135,6 @@ class TableSource(ClientSource):
         """Return the tables by hash, and the options that were given."""
         options = asdict(self._tables.options)
         options = options.pop("reading") | options
-        del options["trains"]
         declared = self._form.columns.columns if self._form.columns else ()
         dates = [column for column in declared if isinstance(column, Date)]
         del options["sources"]  # the hold-out has it
