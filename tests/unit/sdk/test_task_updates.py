@@ -42,7 +42,9 @@ TRAINER = MEMORY.replace(f"labels = {LABELS}", "example_shape = (columns.width,)
 
 def write_rows(name, labels=("ok", "worn"), lines="BC", **more):
     rng = np.random.default_rng([*name.encode()])
-    columns = {"id": range(60), "heat": rng.normal(size=60), "line": rng.choice([*lines], 60), "cost": rng.random(60)}
+    # Ids that all files shared would decide the labels, and so be sources.
+    ids = 100 * sum(name.encode()) + np.arange(60)
+    columns = {"id": ids, "heat": rng.normal(size=60), "line": rng.choice([*lines], 60), "cost": rng.random(60)}
     frame = pd.DataFrame({**columns, **more, "label": np.resize(labels, 60)})
     frame.to_csv(FOLDER / f"{name}.csv", index=False)
     return frame
