@@ -33,7 +33,9 @@ class Echo:
         return float(np.abs(x).mean(dtype=np.float64))
 
     def measure(self, labels, answers, counted):
-        return {name: float(np.average(answers[..., 0].astype(float), weights=counted)) for name in self.spec.own_metrics}
+        return {
+            name: float(np.average(answers[..., 0].astype(float), weights=counted)) for name in self.spec.own_metrics
+        }
 
 
 def echo(kind, width, metrics, steps=(), **more):

@@ -86,7 +86,11 @@ def test_a_regressions_metrics_are_those_of_scikit_learn():
     [("classification", 7, ()), ("classification", 3, (5,)), ("multilabel", 2, ()), ("regression", 1, ())],
 )
 def test_every_metric_is_that_of_the_pooled_examples(kind, width, steps):
-    names = ("first_score", *NUMBER_METRICS, *([] if kind == "regression" else CLASS_METRICS.keys() - {"categorical_hinge"}))
+    names = (
+        "first_score",
+        *NUMBER_METRICS,
+        *([] if kind == "regression" else CLASS_METRICS.keys() - {"categorical_hinge"}),
+    )
     program = echo(kind, width, names, steps, weighted=True)
     x, y = sample(kind, width, (600, *steps))
     beside = {"y": y, "sample_weight": draw_weights((600, *steps)), "sources": np.arange(600) // 3}
