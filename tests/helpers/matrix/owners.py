@@ -11,12 +11,11 @@ from pathlib import Path
 import edgetrain
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.starting import open_participant
-from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.clients.device.terms import Terms
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON
-from edgetrain.tasks.files.trainer_file import code_of
-from tests.helpers.matrix.cells import TRAINER, Cell
+from tests.helpers.matrix.cells import Cell
 from tests.helpers.matrix.commands import run_command
-from tests.helpers.matrix.data import CLIENTS, Data
+from tests.helpers.matrix.data import CLIENTS
 
 #: Asks for work once, and does it.
 Worker = Callable[[], None]
@@ -36,26 +35,25 @@ def enrol_devices(operator: edgetrain.Deployment, folder: Path) -> Iterator[list
         yield devices
 
 
-def open_devices(stack: ExitStack, devices: Sequence[Path], cell: Cell, task: Path, data: Data) -> list[Worker]:
-    """Let each device read its client's data, as `edgetrain device train` does."""
+def open_devices(stack: ExitStack, devices: Sequence[Path], terms: Terms, clients: Path) -> list[Worker]:
+    """Let each device read its subfolder of `clients`, as `edgetrain device train` does."""
 
     def require_success(done):
         assert done.state != "refused", done
 
-    terms = terms_of_options(task.stem, codes=(code_of(task).sha256,) if cell.model == TRAINER else ())
     settings = {"api": None, "only_when": (), "terms": terms, "cores": 1, "tell": require_success, "say": print}
     return [
-        stack.enter_context(
-            open_participant(device, task.stem, data.clients / client, http=UrllibHttp(), **settings)
-        ).once
+        stack.enter_context(open_participant(device, terms.task, clients / client, http=UrllibHttp(), **settings)).once
         for device, client in zip(devices, CLIENTS, strict=True)
     ]
 
 
-def join_site(operator: edgetrain.Deployment, name: str, cell: Cell, task: Path, data: Path) -> Worker:
+def join_site(
+    operator: edgetrain.Deployment, name: str, cell: Cell, task: Path, data: Path, reading: str = ""
+) -> Worker:
     """Let a site on a server join with the policy that `edgetrain site new` writes.
 
-    Noise for examples comes with a budget.
+    Noise for examples comes with a budget. `reading` replaces the lines of the policy's table `read`.
     """
     file = Path(name, "site.toml")
     budget = MAX_EXAMPLE_EPSILON if cell.protection == "example_noise" else False
@@ -65,6 +63,8 @@ def join_site(operator: edgetrain.Deployment, name: str, cell: Cell, task: Path,
     policy = file.read_text().replace("# trainers", "trainers")
     if cell.protection == "none":
         policy = re.sub(r"(?m)^mask_keeper .*", "", policy)
+    if reading:
+        policy = re.sub(r"(?m)^test_share .*", reading, policy)
     file.write_text(policy)
     site = edgetrain.open_site(file, progress=False)
     site.join()

@@ -14,8 +14,10 @@ import numpy as np
 import pytest
 
 import edgetrain
+from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.errors import RunNotFound
 from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.tasks.files.trainer_file import code_of
 from tests.helpers.cloud.session import DeployedApi
 from tests.helpers.matrix import checks, owners
 from tests.helpers.matrix.cells import TRAINER, Cell
@@ -104,7 +106,8 @@ class Trials:
                 options += [*list_data_options(cell, data), "--no-baselines", "--cores", 1]
             elif cell.place == "device":
                 options += ["--devices", len(CLIENTS)]
-                workers = owners.open_devices(stack, self._devices, cell, task, data)
+                terms = terms_of_options(task.stem, codes=(code_of(task).sha256,) if cell.model == TRAINER else ())
+                workers = owners.open_devices(stack, self._devices, terms, data.clients)
             elif cell.place == "site":
                 sites = {self._make_name(): data.clients / client for client in CLIENTS}
                 options += ["--sites", ",".join(sites)]

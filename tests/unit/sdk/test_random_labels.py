@@ -16,20 +16,13 @@ import numpy as np
 import pytest
 from scipy.stats import binom
 
-from edgetrain.common.reporter import Notes
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.arguments.given import gather_arguments
-from edgetrain.sdk.arguments.opening import task_and_data
-from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.models.trained_examples import TrainedExamples
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
-from edgetrain.sdk.simulation.federation import wrap_as_federation
-from edgetrain.server.rounds.run_loop import execute_run
-from edgetrain.server.state.memory_state_table import MemoryStateTable
+from tests.helpers.fakes.folder_deployment import FolderDeployment
 from tests.helpers.fakes.noise import LABELS, OF_NUMBERS, TRAINERS, draw_examples, write_examples
 from tests.helpers.fakes.workers import without_workers
 
@@ -52,9 +45,8 @@ class Task:
         self.seed = 0
         self.version = 0
         self.steps = itertools.count()
-        self.stores = folder_stores(folder / "cloud", MemoryStateTable())
-        self.session = Session(lambda: None, Notes(lambda _: None))
-        self.session.federation = wrap_as_federation(self.stores)
+        self.deployment = FolderDeployment(folder / "cloud")
+        self.session = self.deployment.session
 
     def add(self):
         self.examples += draw_examples(self.rng, self.rng.choice([1, 40]))
@@ -79,23 +71,8 @@ class Task:
         federation = self.session.federation
         name = f"step-{next(self.steps)}"
         data = write_examples(self.kind, self.folder / name, self.examples, self.clients, **options)
-        with task_and_data(gather_arguments(task=self.file, seed=self.seed, **data), self.session.reporter) as (
-            task,
-            source,
-        ):
-            imported = import_task(federation, task, source, seed=self.seed, progress=lambda _: None)
-        run = {
-            "task": "noise",
-            "rounds": 1,
-            "clients_per_round": imported.clients,
-            "base_version": self.version or None,
-        }
-        with (
-            program_loaded(self.stores, task, imported.program_id),
-            start_workers(self.folder / "cloud", self.stores, 1, print) as (train, _),
-        ):
-            published = execute_run(self.stores, SharedStores(self.stores), PROGRAMS, name, run, train, lambda _: None)
-        self.version = published.version
+        given = gather_arguments(task=self.file, seed=self.seed, **data)
+        self.version = self.deployment.import_and_train(given, name, self.version or None)
         return verdict_on(find_model(federation, "noise", self.version))
 
     def evaluate(self, name, examples):
