@@ -45,7 +45,7 @@ def pair_consecutive(thumbnails: Array, rows: Array) -> Array:
     steps, far = _measure_steps(thumbnails, rows)
     is_cut = steps >= MIN_CUT * np.maximum(far, thumbnails[rows[1:]].var(axis=(1, 2), dtype=np.float32))
     is_linked = ~is_cut & (len(rows) >= MIN_FRAMES and np.median(steps) < MAX_STEP * far)
-    return np.stack([rows[:-1], rows[1:]], axis=1)[is_linked]
+    return np.asarray(np.stack([rows[:-1], rows[1:]], axis=1)[is_linked])
 
 
 def order_frames(thumbnails: Array, rows: Array, ranks: Array, pairs: Array, *, is_numbered: bool) -> Array | None:
