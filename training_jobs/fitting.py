@@ -304,7 +304,8 @@ def _evaluate_trained_model(
     if is_detector:
         quality = _measure_detector_quality(learner, data, beside, train, min_score, is_chosen=doubt_score is not None)
     else:
-        answers, counted = learner.predict(data.test_x), learner.compute_label_mask(data.test_x)
+        answers = learner.predict(data.test_x)
+        counted = learner.compute_label_mask(data.test_x)
         quality = assess_answers(learner.spec, metrics, data.test_y, answers, counted, beside=beside)
     # The histograms of test examples and their answers, with which the monitoring compares later input.
     reference = sample_reference(learner.spec, data.test_x, learner.predict, min_score)

@@ -106,7 +106,8 @@ def sum_sources(values: Array, sources: Array, weights: Array | None = None) -> 
     """Return the sums for the mean of the rows' `values`."""
     codes = np.unique(sources, return_inverse=True)[1]
     rows = np.ones(len(values)) if weights is None else weights.astype(np.float64)
-    w, t = np.bincount(codes, rows), np.bincount(codes, rows * values)
+    w = np.bincount(codes, rows)
+    t = np.bincount(codes, rows * values)
     return SourceSums(*map(float, (w.sum(), t.sum(), w @ w, w @ t, t @ t)))
 
 

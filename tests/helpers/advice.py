@@ -42,6 +42,9 @@ FOLLOWED: Final = {
         "on_test_set.py: evaluate --data",
         "new_tests.py: evaluate --data",
     ),
+    "unit/server/rounds/test_known_tests.py::test_without_enough_new_examples_there_is_no_figure": (
+        "new_tests.py: --base-version",
+    ),
     "integration/cli/test_thresholds.py::test_from_the_table_to_a_live_version_with_another_threshold": (
         "choose_thresholds.py: models promote {} --version {}",
         "kept_thresholds.py: models choose-thresholds",

@@ -175,7 +175,8 @@ def _find_together(files: Files, share: float) -> FileSources:
             order = order_frames(files.thumbnails, rows, ranks, pairs, is_numbered=bool(is_frame[rows].all()))
             if order is None:
                 # These are different photographs of one background.
-                groups[rows], is_long[rows] = named[rows], False
+                groups[rows] = named[rows]
+                is_long[rows] = False
             else:
                 is_later[order], stretches[order] = _cut_frames(files, order, photographs[order], share)
     keys = _name_groups(groups, files.contents, [*map(Naming, originals, series, is_frame)])

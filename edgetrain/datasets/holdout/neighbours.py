@@ -65,7 +65,8 @@ def are_ordered(x: Array, y: Array, order: Array | None = None) -> bool:
         length = MAX_ROWS // CHUNKS
         rows = rows[(spread_evenly(len(rows) - length, CHUNKS)[:, None] + np.arange(length)).ravel()]
     if order is not None or len(rows) < len(x):
-        x, y = x[rows], y[rows]
+        x = x[rows]
+        y = y[rows]
     flat = x.reshape(len(x), -1)
     # A list of all combinations changes one column at a time, too, but a model can recognise nothing in it.
     is_logged = is_log(flat, y.reshape(len(y), -1)) and not (

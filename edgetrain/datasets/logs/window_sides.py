@@ -83,7 +83,8 @@ class WindowSides:
         `share` and `end` are those of `choose_last`. With an `owner`, only that client's earlier sources count.
         """
         hold_out = self._hold_out
-        recordings, classes = windows.recordings, windows.classes
+        recordings = windows.recordings
+        classes = windows.classes
         # A recording that an earlier import has cut into stretches stays so. Its first stretch has its name.
         distinct = np.unique(recordings)
         was_cut = self._sides.known.find(name_starts(distinct).view(np.uint64), owner=owner)["side"] != UNKNOWN

@@ -115,7 +115,8 @@ def _is_rich(images: Array, patterns: Array) -> Array:
 
 def _has_plain_background(images: Array) -> Array:
     """Return which images are shapes on black or white, or on another extreme of their brightness."""
-    low, high = images.min(axis=(1, 2), keepdims=True), images.max(axis=(1, 2), keepdims=True)
+    low = images.min(axis=(1, 2), keepdims=True)
+    high = images.max(axis=(1, 2), keepdims=True)
     margin = (high - low) / 16
     shares = [(images <= low + margin).mean(axis=(1, 2)), (images >= high - margin).mean(axis=(1, 2))]
     return np.asarray(np.maximum(*shares) >= MIN_PLAIN)

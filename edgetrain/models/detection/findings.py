@@ -88,9 +88,11 @@ def findings_in(
     weights = beside.get(SAMPLE_WEIGHT, np.ones(len(objects)))
     sources = np.asarray(clients) if clients else beside.get(SOURCES)
     if not weights.all():
-        detected, owners = [*compress(detected, weights)], [*compress(owners, weights)]
+        detected = [*compress(detected, weights)]
+        owners = [*compress(owners, weights)]
         sources = None if sources is None else sources[weights > 0]
-        objects, weights = objects[weights > 0], weights[weights > 0]
+        objects = objects[weights > 0]
+        weights = weights[weights > 0]
     matches = matches_of(detected, objects, labels)
     ap50 = weigh_precision(matches, weights)["ap50"]
     findings = findings_of(

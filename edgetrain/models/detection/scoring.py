@@ -71,7 +71,8 @@ def matches_of(
             np.repeat(numbers, [len(case[name]) for case in class_cases]) for name in ("dtScores", "gtIgnore")
         )
         is_object = crowds == 0
-        right, wrong = counted & (matched > 0), counted & (matched == 0)
+        right = counted & (matched > 0)
+        wrong = counted & (matched == 0)
         matches[label] = Matches(scores, right, wrong, int(is_object.sum()), images, object_images[is_object])
     return matches
 

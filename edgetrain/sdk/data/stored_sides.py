@@ -130,9 +130,11 @@ def read_test(data: ObjectStore, index: DataIndex, known: KnownSides) -> Part:
     if index.pictures is not None:
         image_keys, fingerprints = _identify_test_images(data, index, known)
     elif index.source.get("kind") == IMAGE_FOLDERS:
-        image_keys, fingerprints = hash_rows(x), [*map(fingerprint_pixels, x)]
+        image_keys = hash_rows(x)
+        fingerprints = [*map(fingerprint_pixels, x)]
     else:
-        image_keys, fingerprints = list_telling_keys(x, count_examples(index), may_recur=index.has_recurring_inputs), []
+        image_keys = list_telling_keys(x, count_examples(index), may_recur=index.has_recurring_inputs)
+        fingerprints = []
     sources = tensors[SOURCES].view(np.uint64) if SOURCES in tensors else None
     return Part("", image_keys, image_keys, np.full(len(x), TEST), fingerprints, sources)
 

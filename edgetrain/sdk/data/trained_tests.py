@@ -281,7 +281,8 @@ def _is_later(index: DataIndex, earlier: DataIndex) -> bool:
 
 def _encodes_alike(index: DataIndex, earlier: DataIndex) -> bool:
     """Return whether equal examples have equal inputs in both."""
-    one, other = index.encoding, earlier.encoding
+    one = index.encoding
+    other = earlier.encoding
     if one is None or other is None:
         return True
     return (one.x, one.columns, one.input_settings) == (other.x, other.columns, other.input_settings)

@@ -241,7 +241,8 @@ def _summarize(measured: Measured, files: LabelledExamples) -> Results:
     if measured.assessment is not None:
         return measured.metrics, add_caveats(measured.assessment, measured.caveats), measured.assessment.examples
     # Only a detector has no assessment. Its metrics are joined by those of a constant box, as a baseline.
-    spec, objects = files.spec, files.labels
+    spec = files.spec
+    objects = files.labels
     findings = findings_in(
         measured.found, objects, spec.labels, measured.min_score, files.clients, files.owners, files.y
     )
@@ -268,7 +269,8 @@ def _measure_other_labels(
 
     `classes` has each of the model's classes with its position among those of the files, or None if they lack it.
     """
-    spec, x = files.spec, as_array(files.x)
+    spec = files.spec
+    x = as_array(files.x)
     answers = infer_answers(program, weights, x)
     if spec.kind == "detection":
         return measure_detections(spec, detections_in(program.spec, answers), files.labels, min_score, classes, files.y)
@@ -287,7 +289,8 @@ def _measure_program(
 ) -> Results:
     """Measure a program on examples with its own classes. `min_score` is a detector's threshold."""
     spec = program.spec
-    x, y = files.x, files.y
+    x = files.x
+    y = files.y
     if spec.kind == "detection":
         found = detections_in(spec, infer_answers(program, weights, as_array(x)))
         return _summarize(measure_detections(spec, found, files.labels, min_score, beside=y), replace(files, spec=spec))

@@ -76,7 +76,9 @@ class TrainedExamples:
         if (hashes := ExampleHashes.find(folder)) is not None:
             known = NOTHING_KNOWN.merge(collect_sides(hashes.parts, is_trained=True))
             return cls(known, [hashes.index], is_complete=True)
-        data, models, manifest = folder / "data", folder / BUCKET, version / keys.MANIFEST_FILE
+        data = folder / "data"
+        models = folder / BUCKET
+        manifest = version / keys.MANIFEST_FILE
         if not (data.is_dir() and models.is_dir() and manifest.is_file()):
             return cls()
         return cls.read(

@@ -27,7 +27,7 @@ SERVED = (
 )
 CENTRAL_FUNCTIONS = {
     "StartTraining": (
-        False,
+        True,
         {"TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS"},
     ),
     "ScoreModel": (True, set()),

@@ -41,6 +41,7 @@ def test_a_single_source_is_divided_like_examples_without_any():
     np.testing.assert_equal(split(np.zeros(50, np.int64), y), split(None, y))
 
 
+@pytest.mark.tensorflow
 def test_the_sources_of_a_local_training_reach_its_validation(job, monkeypatch):
     task = get_task("digits")
     data = task.load()

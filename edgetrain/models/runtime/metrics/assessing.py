@@ -211,11 +211,13 @@ def _assess_model(
 def note_unweighted(found: Assessment, spec: TaskSpec, metrics: Mapping[str, float]) -> Assessment:
     """Add a caveat if the examples have weights, which the task's own code for some `metrics` does not get."""
     if spec.trainer is not None:
-        names, remedy = spec.evaluated, f"give the trainer's `evaluate` the parameter `{SAMPLE_WEIGHT}`"
+        names = spec.evaluated
+        remedy = f"give the trainer's `evaluate` the parameter `{SAMPLE_WEIGHT}`"
     else:
         # Only the program computes a loss that is not also a metric.
         own_loss = () if spec.loss in (*METRICS, *LOSS_OF_KIND.values()) else ("loss",)
-        names, remedy = () if spec.weighted else (*own_loss, *spec.own_metrics), "set `weighted = True` in the task"
+        names = () if spec.weighted else (*own_loss, *spec.own_metrics)
+        remedy = "set `weighted = True` in the task"
     unweighted = [name for name in names if name in metrics]
     if not (found.is_weighted and unweighted):
         return found

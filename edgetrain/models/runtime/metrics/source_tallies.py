@@ -143,7 +143,8 @@ def find_worth(spec: TaskSpec, numbers: Int64, examples: int, rows: int) -> Wort
 def _measure_dispersions(spec: TaskSpec, sums: list[float]) -> tuple[float, float]:
     """Return the dispersion of a mean over sources, and the one that it would have if the examples were independent."""
     size = len(SourceSums._fields)
-    sources, examples = SourceSums(*sums[:size]), SourceSums(*sums[size : 2 * size])
+    sources = SourceSums(*sums[:size])
+    examples = SourceSums(*sums[size : 2 * size])
     of_sources, of_examples = sums[2 * size :]
     if not sources.weight:
         return of_sources, of_examples

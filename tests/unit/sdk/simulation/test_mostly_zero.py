@@ -42,7 +42,7 @@ def simulate(data, **options):
     return edgetrain.simulate("claims", data=data, label_column="claims", **QUICK, **options)
 
 
-@pytest.mark.parametrize("model", ["trees", None])
+@pytest.mark.parametrize("model", ["trees", pytest.param(None, marks=pytest.mark.tensorflow)])
 def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     result = simulate(policies(12_000, 0), learn="numbers", model=model, rounds=20)
     found = result.verdict.assessment
@@ -111,6 +111,7 @@ def test_the_share_of_zeros_is_that_of_all_clients():
     assert spread.zero_share == pytest.approx(3 / 5)
 
 
+@pytest.mark.tensorflow
 def test_intermittent_demand_is_forecast_by_its_mean(tmp_path):
     rng = np.random.default_rng(0)
     days = pd.date_range("2022-01-01", periods=900)

@@ -83,6 +83,7 @@ def test_without_enough_new_examples_there_is_no_figure(federation, known, why, 
     import_again(federation, known)
     with pytest.raises(InvalidRunInput, match=f"{why}.*start afresh with `edgetrain federate --task toy`"):
         federation.start("refused", rounds=rounds, base_version=1)
+    assert train(federation, "afresh").verdict.assessment.examples == 40
 
 
 def test_a_private_version_is_known_by_its_run(federation):
