@@ -44,6 +44,8 @@ MIN_IDS: Final = {Naming.PERSON: 5, Naming.MAYBE_PERSON: 5, Naming.THING: 8, Nam
 CONSTANT_LABEL: Final = 0.3
 CONSTANT_INPUT: Final = 0.5
 RELATED: Final = 0.9
+#: The likeness below which an input never changes, like a person's sex.
+FIXED: Final = 0.05
 #: A likeness counts if the distances differ by this many standard errors.
 MIN_ERRORS: Final = 4
 #: Another column changes smoothly if rows with neighbouring values are less than this fraction as far apart as any two.
@@ -128,6 +130,13 @@ class _Column:
         # They are counted, or else drawn evenly from a range (the test of Kolmogorov and Smirnov, at 1 %).
         uneven = np.abs((values - values[0]) / np.ptp(values) - np.linspace(0, 1, len(values))).max()
         return bool(np.median(np.diff(values)) == 1 or uneven * len(values) ** 0.5 < 1.63)
+
+    @cached_property
+    def is_panel(self) -> bool:
+        """Whether each of many values has one block of consecutive rows, and these are about equally long."""
+        sizes = np.bincount(self.ranks)
+        is_in_blocks = np.count_nonzero(np.diff(self.ranks)) < len(sizes)
+        return bool(len(sizes) >= FEW and is_in_blocks and sizes.max() <= 2 * np.median(sizes))
 
     def measure_distances(self, pairs: Array) -> Array:
         """Return how much the rows of each pair differ in this column. `pairs` is [2, pairs]."""
@@ -245,10 +254,8 @@ class _Sample:
         count = len(column.different)
         if naming == Naming.ORDINARY or count < MIN_IDS[naming]:
             return None
-        if not column.words and naming < Naming.PERSON:
-            needs_code = naming == Naming.UNKNOWN or (naming == Naming.THING and is_input)
-            if (column.different % 1).any() or (needs_code and not column.is_code):
-                return None
+        if not column.words and naming < Naming.PERSON and (column.different % 1).any():
+            return None
         rows = self._originals[~np.isnan(column.values[self._originals])]
         ids = column.ranks[rows]
         at_clients = ids + count * self.clients[rows]
@@ -285,6 +292,13 @@ def _weigh(
     is_related = min([of_label, *of_inputs]) < RELATED
     if column.naming == Naming.PERSON or (column.naming == Naming.MAYBE_PERSON and column.words and column.is_code):
         return repeats_within or is_related
+    # In a study, most inputs change from visit to visit, and only a few describe the person.
+    fixed = sum(one < FIXED for one in of_inputs)
+    if (column.is_panel and fixed) or (count > MAX_CATEGORIES and fixed > 1 and of_label < RELATED):
+        return True
+    needs_code = column.naming == Naming.UNKNOWN or (column.naming == Naming.THING and is_input)
+    if needs_code and not (column.words or column.is_code):
+        return False
     if column.naming > Naming.UNKNOWN:
         if column.is_code or count > FEW:
             return is_related or (repeats_within and not is_input and count >= FEW)

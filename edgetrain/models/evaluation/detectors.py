@@ -122,7 +122,8 @@ def _result(findings: Findings) -> str:
     ends = findings.interval
     confidence = f"95 % confidence, over {name_source(findings)}s"
     interval = "" if ends is None else f", {ends[0]:.3f} to {ends[1]:.3f} with {confidence}"
-    return f"{counts_in_words(findings)} ({'weighted ' * findings.is_weighted}AP50 {findings.ap50:.3f}{interval})"
+    score = "weighted AP50" if findings.is_weighted else "AP50"
+    return f"{counts_in_words(findings)} ({score} {findings.ap50:.3f}{interval})"
 
 
 def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:

@@ -22,6 +22,7 @@ from edgetrain.contracts.datasets import are_enough, describe_new_examples
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import list_telling_keys
+from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.errors import UsageError
 from edgetrain.sdk.data.stored_sides import collect_sides, count_examples, find_dataset, find_sides, find_trained
@@ -123,7 +124,7 @@ class TrainedExamples:
             sources = np.concatenate([part.sources for part in parts if part.sources is not None])
             if are_enough(int((~trained).sum()), len(trained)):
                 remedy += f", or give {option('sources', 'none')} if it is meant for the sources that it knows"
-            trained = np.isin(sources, sources[trained]) | self.known.find(sources.view(np.uint64))["trained"]
+            trained = self._spread_over_sources(trained, sources, are_rows=len(parts[0].x.shape) == 2)
         # Versions that cut other examples from the files cannot be measured on the same ones.
         self.left_out = trained | self.left_out if len(self.left_out) == len(trained) else trained
         if not are_enough(int((~self.left_out).sum()), len(trained)):
@@ -132,6 +133,15 @@ class TrainedExamples:
                 f"{len(trained):,} examples, or on their sources: {remedy}"
             )
         return ~self.left_out
+
+    def _spread_over_sources(self, trained: Mask, sources: Sources, *, are_rows: bool) -> Mask:
+        """Return which examples have a source that was trained on, given which were `trained` themselves."""
+        places = np.unique(sources, return_inverse=True)[1]
+        shares = (np.bincount(places, trained) / np.bincount(places))[places]
+        # A new person's row may equal another's by chance. If the keys of the trained sources are known, these decide.
+        has_keys = (self.known.entries["source"] != self.known.entries["key"]).any()
+        is_shown = shares > (1 / 2 if are_rows and has_keys else 0)
+        return np.asarray(trained | is_shown | self.known.find(sources.view(np.uint64))["trained"])
 
     def describe(self) -> list[str]:
         """Return the line that says how many examples count, if `select_new` has left out any."""

@@ -95,6 +95,17 @@ def test_an_id_is_no_input_and_has_one_side_and_one_client(name, make, people):
     assert sum(len({*part.sources}) for part in training + test) == people
 
 
+@pytest.mark.parametrize(("people", "is_shuffled"), [(30, False), (240, True)])
+def test_uneven_numbers_are_ids_if_a_few_inputs_describe_the_person(people, is_shuffled):
+    rng = np.random.default_rng(1)
+    frame = visits(people, is_shuffled=is_shuffled, nr=lambda one: one**2)
+    changing = {name: rng.normal(size=len(frame)) for name in ("c", "d", "e", "f", "g")}
+    frame = frame.assign(**changing, b=np.sin(99 * frame.a), label=frame.a + rng.normal(size=len(frame)))
+    task, note, _, _ = read(frame)
+    assert "nr" not in task.columns.names
+    assert note.startswith(f"Rows with the same nr stay together: {people} sources")
+
+
 def ordinary():
     rng = np.random.default_rng(0)
     frame = pd.DataFrame({name: rng.integers(60, size=1500) for name in ("x1", "x2", "school")})

@@ -13,12 +13,13 @@ from edgetrain.datasets.holdout.new_sources import KNOWN_SOURCES
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
-from edgetrain.datasets.sources import ClientSource
+from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.task_data import make_current, store_index
+from edgetrain.sdk.models.trained_examples import TrainedExamples
 from edgetrain.storage.base import write_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation
@@ -62,6 +63,7 @@ def train(federation, index, version=1):
     lineage = {"dataset_id": index.dataset_id}
     made = Manifest(task=index.task, version=version, created_at=str(version), files=(), metrics={}, lineage=lineage)
     write_record(federation.models, keys.model_file(index.task, version, keys.MANIFEST_FILE), made)
+    return made
 
 
 def spread(rows, clients=3):
@@ -164,6 +166,15 @@ def test_a_test_client_is_not_tested_on_patients_of_the_others(own, tested, cave
     index = import_clients(federation, TASK, source)
     assert rows_in(federation, [index.test]) == {*(tested or rows)}
     assert index.caveats == caveats
+
+
+@pytest.mark.parametrize(("has_sources", "new"), [(True, 499), (False, 495)])
+def test_a_row_that_is_equal_by_chance_makes_its_patient_known_only_if_the_trained_ones_are_not(has_sources, new):
+    federation = memory_federation()
+    index = import_clients(federation, TASK, Visits(spread(range(1000)), has_sources=has_sources))
+    trained = TrainedExamples.read(federation.data, federation.models, train(federation, index))
+    rows = [min(rows_in(federation, index.clients)), *range(1001, 1500)]
+    assert trained.select_new([ClientPart("c", True, X[rows], OUTCOMES[rows], sources=PATIENTS[1000:])]).sum() == new
 
 
 def test_a_clients_own_test_set_has_whole_patients():
