@@ -356,6 +356,7 @@ class ImageSource(ClientSource):
                 image.file,
                 _name_image(image, has_owner=self._owner is not None) if finds_sources else None,
                 side=VALIDATION if image.validation else TEST if image.held_out else TRAINING,
+                objects=frozenset(box.label for box in image.boxes),
             )
             for image in self._collection
         )

@@ -27,6 +27,7 @@ from edgetrain.datasets.holdout.file_sources import Files, FileSources, find_fil
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN, VALIDATION
 from edgetrain.datasets.holdout.overlap import describe_shared
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.source_sides import choose_training_sources
 from edgetrain.datasets.holdout.sources import Sources, draw_sources
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.inputs.images.copies import (
@@ -53,6 +54,7 @@ class OwnedImage(NamedTuple):
         named: what its source is found from, or None if no sources are looked for.
         label: the number of its class, if it has only one.
         side: the side that the data's own splits give it.
+        objects: the classes of its boxes, if it has any.
     """
 
     client: str
@@ -61,6 +63,7 @@ class OwnedImage(NamedTuple):
     named: NamedFile | None
     label: int = 0
     side: int = TRAINING
+    objects: frozenset[int] = frozenset()
 
 
 def identify_file(body: bytes) -> tuple[int, Fingerprint]:
@@ -191,7 +194,18 @@ class ImageGroups:
             )
         if sources is None or (self.is_apart and self._has_owners and not sources.is_linked[rows].any()):
             return sides.choose(hold_out, client, self.keys[self._deciding[rows]], self._draws[rows, 0], earlier)
+        earlier = np.where(self._has_to_train[rows] & (earlier == UNKNOWN), TRAINING, earlier)
         return sources.choose_test(sides, hold_out, client, rows, earlier, y)
+
+    @cached_property
+    def _has_to_train(self) -> Mask:
+        """The images of sources that are neither tested nor validated on, so that a detector learns every class."""
+        sources = self._sources
+        if sources is None or self.is_apart or not isinstance(self._hold_out, ImportHoldOut):
+            return np.zeros(len(self.keys), np.bool_)
+        rows = np.flatnonzero((self._own_sides == TRAINING) & ~sources.is_later).tolist()
+        shown = [(int(sources.keys[row]), label) for row in rows for label in self._owned[row].objects]
+        return np.isin(sources.keys, choose_training_sources(shown))
 
     def can_validate(self, share: float) -> bool:
         """Return whether `draw_validation` gives some images for validation, and leaves others for training."""
@@ -209,8 +223,9 @@ class ImageGroups:
 
     @cached_property
     def _source_draws(self) -> Array:
-        sources = self._sources
-        return np.empty(0) if sources is None else draw_sources(sources.keys, self._hold_out.seed) * ~sources.is_later
+        if (sources := self._sources) is None:
+            return np.empty(0)
+        return np.where(sources.is_later | self._has_to_train, 0, draw_sources(sources.keys, self._hold_out.seed))
 
     def find_trained(self, rows: Array, share: float) -> Mask:
         """Return which images have a source in the data's training split, of which a `share` is for validation."""

@@ -80,9 +80,10 @@ class NewSources:
             self.notes = (Note(f"Test examples that do not count, because their sources train: {left_out}", "sources"),)
             return is_new
         if self.is_drawn and len(self.earlier):
+            count = len(np.unique(tested))
             raise UsageError(
-                f"earlier imports have trained on all but {remaining} of the test set's {len(np.unique(tested)):,} "
-                "sources, such as people or clips, so a model would look better than it is: "
+                f"earlier imports have trained on {count - remaining:,} of the test set's {count:,} sources, "
+                "such as people or clips, so a model would look better than it is: "
                 f"to start afresh with a test set of whole sources, import again with {option('afresh')}"
             )
         self.caveats = (KNOWN_SOURCES,)

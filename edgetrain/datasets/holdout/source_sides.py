@@ -5,7 +5,8 @@ Each class therefore gives its share of sources, those with the lowest draws. Re
 so a class's share is kept up as its sources arrive.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from typing import Final
 
 import numpy as np
@@ -72,6 +73,22 @@ class SourceSides:
         # The first test source comes as early as possible, so that even tiny data have a test set.
         least = seen >= MIN_OF_A_CLASS or not self._tested.total()
         return max(0, min(max(round(share * seen), least), seen - 1) - self._tested[label])
+
+
+def choose_training_sources(shown: Iterable[tuple[int, int]]) -> list[int]:
+    """Return a few sources that together have every class, but at most half of all.
+
+    `shown` has a source and a class for each example and each of its classes. A class takes the source that shows it
+    most often, and the rarest chooses first.
+    """
+    holders = defaultdict[int, Counter[int]](Counter)
+    for source, label in sorted(shown):
+        holders[label][source] += 1
+    chosen = list[int]()
+    for _, counts in sorted(holders.items(), key=lambda pair: (len(pair[1]), pair[0])):
+        if counts.keys().isdisjoint(chosen):
+            chosen.append(counts.most_common(1)[0][0])
+    return chosen[: len(set[int]().union(*holders.values())) // 2]
 
 
 def _choose_share(hold_out: ImportHoldOut, sources: int) -> float:

@@ -22,6 +22,7 @@ from edgetrain.datasets.arrays.client_files import WITHOUT_EXAMPLES, ClientFolde
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.tables.frames import apply_header_option, convert_to_table
+from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.headers import choose_sheet
 from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
@@ -194,6 +195,11 @@ class Tables:
         kept = [table.place(name, "one for --keep-column") for name in options.kept]
         if options.person_column is None and options.source_column is not None:
             place = table.place(options.source_column, f"one for {option('sources')}, or {NO_SOURCES}")
+            if len(table) and table.numbers(place).gaps.all():
+                raise DataFileInvalid(
+                    f"{table.where}: {option('sources')} names {options.source_column}, which is empty: "
+                    "expected each row's id"
+                )
             ignored += [] if place in kept else [place]
         return client, ignored, kept
 

@@ -73,7 +73,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     tables.forget()
     # `far_values` are notes on outliers that may spoil the training.
     reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
-    if survey.is_log:
+    if survey.is_log and survey.source_column is None:
         reasons.append(LOOKS_LIKE_LOG)
     # Trees are not advised with public values, which are given for private runs: trees cannot be trained with noise.
     # They also do worse on free text.
@@ -98,7 +98,7 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
         reasons.append(
             "A network needs the rough scale: if a column's range is several times the sample's, give it --bounds."
         )
-    if survey.is_log:
+    if survey.is_log and survey.source_column is None:
         reasons.append(LOOKS_LIKE_LOG)
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
 

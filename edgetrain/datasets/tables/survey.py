@@ -319,7 +319,8 @@ def _leave_out_ids(
     # The only input is no id, whatever it looks like.
     has_others = sum(not isinstance(one, str) for one in proposals.values()) > 1
     column = ids.find(label, [*ignored, *unused], inputs if has_others else ())
-    if column is not None and column in inputs:
+    # The other reasons to leave a column out advise a way to keep it.
+    if column is not None and column in free:
         proposals[column] = IS_SOURCE
     return column
 

@@ -25,7 +25,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.version_interfaces import find_change, find_live
-from edgetrain.server.validation.new_tests import NotComparable
+from edgetrain.server.validation.new_tests import NotComparable, explain_known_tests
 from edgetrain.storage.base import read_record, read_verified
 
 
@@ -61,6 +61,13 @@ def compare_on_same_data(
     except ObjectNotFound:
         note(f"The test set of version {owner.version} was deleted, so version {other.version} is not measured on it.")
         return published
+    # The figure with which such a version was published may be too good, so it must not speak against the other.
+    if (reason := explain_known_tests(index, other, federation.models.get)) is not None:
+        summary = (
+            f"Version {new.version} cannot be compared with version {old.version}, because {reason}: "
+            "measure both on new files, with `edgetrain evaluate --data`."
+        )
+        return Comparison(version=new.version, other_version=old.version, summary=summary, interface_change=change)
     try:
         with quiet():  # LiteRT prints a greeting
             # This import loads the code that runs models, which only a new measurement needs.

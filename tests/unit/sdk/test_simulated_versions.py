@@ -16,6 +16,7 @@ from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.importing import import_task
+from edgetrain.sdk.models.comparing import compare_on_same_data
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.models.trained_examples import UNCHECKED
@@ -87,6 +88,18 @@ def test_after_the_data_a_simulation_with_another_seed_is_not_comparable_and_a_s
     index = read_index(cloud.federation.data, "crop")
     given, remark = choose_base(cloud.federation.models, {"task": "crop", "base_version": "live"}, 1, index)
     assert (given, remark.partition(",")[0]) == ({"task": "crop"}, "It has started anew")
+
+
+def test_its_published_figure_does_not_speak_against_a_later_version(cloud):
+    cloud.import_data("first.csv", 0)
+    cloud.import_model("trial")
+    live = find_model(cloud.federation, "crop", 1)
+    lineage = {**live.lineage, "dataset_id": read_index(cloud.federation.data, "crop").dataset_id}
+    worse = {name: 10 * value for name, value in live.metrics.items()}
+    later = live.model_copy(update={"version": 2, "lineage": lineage, "metrics": worse})
+    comparison = compare_on_same_data(cloud.federation, later, live, cloud.notes.append)
+    assert (comparison.is_worse, comparison.other_value) == (False, None)
+    assert "cannot be compared with version 1, because version 1 has trained on" in comparison.summary
 
 
 def test_on_more_data_it_is_measured_on_the_new_rows(cloud):

@@ -221,6 +221,18 @@ def test_a_detector_validates_on_other_clips_than_it_trains_on(tmp_path, splits)
     assert len(tested - trained - validated) >= 3
 
 
+def test_a_detector_trains_on_the_only_clip_of_a_class(tmp_path):
+    (tmp_path / "classes.txt").write_text("cat\nowl\nfox\n")
+    for at, step in np.ndindex(8, 3):
+        path = save(scene([at, step]), tmp_path / f"clip{at:02}_mp4-{step}_jpg.rf.{scramble(at, step)}.jpg")
+        path.with_suffix(".txt").write_text(f"0 0.5 0.5 0.5 0.5\n{at if at < 3 else 0} 0.2 0.2 0.1 0.1")
+    task = get_task("detection").changed(validation_share=0.2)
+    for seed in range(8):
+        parts = [*ImageSource(task, YoloFolder(tmp_path), ImportHoldOut(seed=seed, together=100))]
+        assert {part.split for part in parts} >= {"train", "test"}
+        assert {file.name[:6] for part in parts if part.split == "train" for file in part.files} >= {"clip01", "clip02"}
+
+
 def task_of(kind):
     task = edited(CLASSES, x=TensorSpec(name="x", shape=kind.shape))
     return task.changed(preprocessing={INPUT_KIND: kind.to_json()})

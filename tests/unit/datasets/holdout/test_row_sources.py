@@ -202,6 +202,11 @@ def test_the_user_names_keeps_or_refuses_the_column_and_the_task_remembers_it():
         read((np.zeros((50, 3)), np.arange(50) % 2), PLAIN, sources="ward")
 
 
+def test_an_empty_column_names_no_sources():
+    with pytest.raises(DataFileInvalid, match="--sources names patient, which is empty"):
+        read(visits(patient=lambda _: ""), sources="patient")
+
+
 def test_an_unnamed_id_counts_for_the_rule_of_ten(tmp_path):
     frame = visits(Kennung=int, illness=lambda one: "rare" if one < 3 else "common")
     frame.to_csv(tmp_path / "a.csv", index=False)

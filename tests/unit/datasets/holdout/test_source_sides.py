@@ -145,7 +145,7 @@ def test_if_all_patients_have_trained_the_import_names_the_way_to_start_afresh()
     federation = memory_federation()
     train(federation, import_clients(federation, TASK, Visits(spread(range(1500)), has_sources=False)))
     source = Visits(spread(range(1500)))
-    with pytest.raises(UsageError, match=r"all but 0 of the test set's \d+ sources.*import again with --afresh"):
+    with pytest.raises(UsageError, match=r"trained on (\d+) of the test set's \1 sources.*import again with --afresh"):
         import_clients(federation, TASK, source)
     source.starts_afresh = True
     index = import_clients(federation, TASK, source)
