@@ -17,6 +17,7 @@ from pydantic import Field
 
 from edgetrain.contracts.assessment import Caveats
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
+from edgetrain.contracts.earlier_wordings import is_earlier_caveat_on_clients
 from edgetrain.contracts.note_codes import NoteCodes, collect_codes, restore_codes
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 from edgetrain.contracts.tasks import Kind, TensorSpec
@@ -31,12 +32,12 @@ CLIENT_FOLDS: Final = "client_folds"
 FORECASTS: Final = "forecasts"
 #: The key in `source` which says that most of a regression's training labels are 0.
 MOSTLY_ZERO: Final = "mostly_zero"
+#: The key in `source` which says that the user has chosen a test set whose sources also train.
+TESTS_KNOWN_SOURCES: Final = "tests_known_sources"
 #: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.
 RECURRING_INPUTS: Final = "recurring_inputs"
 #: The fewest new examples on which a figure is stated, unless they are at least half of all.
 MIN_NEW_EXAMPLES: Final = 30
-#: How the line begins which says that a figure is of only the new examples.
-ONLY_NEW: Final = "Only new examples count"
 #: The caveat for a data set with `CLIENT_FOLDS`. It applies to results that were not measured by folds.
 KNOWN_CLIENTS: Final = Note(
     "The test examples are those of clients that also train, so new clients may do much worse: "
@@ -108,7 +109,7 @@ def are_enough(new: int, examples: int) -> bool:
 
 def describe_new_examples(new: int, examples: int) -> str:
     """Return the line for a figure that leaves out the examples on which a model has trained."""
-    return f"{ONLY_NEW}: {new:,} of {examples:,}, because the others, or their sources, were trained on."
+    return f"Only new examples count: {new:,} of {examples:,}, because the others, or their sources, were trained on."
 
 
 class DataIndex(Contract):
@@ -213,7 +214,7 @@ class DataIndex(Contract):
 
     def find_trained_tests(self, dataset_id: str) -> int | None:
         """Return the rows of `test` that a data set's models have trained on, as bits; None if they cannot be told."""
-        if dataset_id != self.dataset_id and any("own test sets" not in caveat for caveat in self.earlier_caveats):
+        if dataset_id != self.dataset_id and not all(map(is_earlier_caveat_on_clients, self.earlier_caveats)):
             return None
         rows = self.trained_tests.get(dataset_id, "0")
         return None if rows is None else int(rows, 16)

@@ -1,4 +1,4 @@
-"""Recognise the sentences that releases up to 0.7 have stored or sent without a code (ADR 28).
+"""Recognise the sentences that releases up to 0.8 have stored or sent without a code (ADR 28).
 
 These wordings are frozen: they describe records and deployments that exist. Do not change one when you reword
 today's sentence, and do not build today's sentence from it.
@@ -64,3 +64,8 @@ def is_earlier_postponement(why: str) -> bool:
 def is_earlier_summary_about(summary: str, device: str) -> bool:
     """Return whether the summary of a judgement of drift that has no `only_device` is about this device."""
     return summary.startswith(f"Device {device} ")
+
+
+def is_earlier_caveat_on_clients(caveat: str) -> bool:
+    """Return whether one of a data set's `earlier_caveats` concerns only the clients' test sets, and not the common."""
+    return "own test sets" in caveat

@@ -22,6 +22,8 @@ MIN_CAVEAT_SHARE: Final = 0.01
 #: If `len(x) ** 2`, which counts pairs of rows, is at least this many times the size of the data set, then data with
 #: few combinations would have some equal rows in `x` by chance.
 MIN_PAIRS: Final = 20
+#: Test rows that equal a training row this many times as often as training rows do are copies.
+MAX_EXCESS: Final = 2
 #: An arbitrary odd number. It keeps the hash of a label from cancelling that of an input, which has the same factors.
 LABEL_FACTOR: Final = np.uint64(0x9E3779B97F4A7C15)
 
@@ -52,13 +54,13 @@ def hash_examples(x: Rows, y: Array) -> Keys:
     return np.stack([inputs, inputs + LABEL_FACTOR * hash_rows(y)], axis=1)
 
 
-def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> Mask:
-    """Return which test examples are copies of training examples, with the same input and the same label.
+def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> tuple[Mask, bool]:
+    """Return which test examples equal a training example in input and label, and whether that may be chance.
 
     `training` is the result of `hash_examples` for all training examples.
     """
     if not len(list_telling_keys(test_x, len(training) + len(test_x))):
-        return np.zeros(len(test_x), np.bool_)
+        return np.zeros(len(test_x), np.bool_), False
     tested = hash_examples(test_x, test_y)
     inputs, counts = np.unique(training[:, 0], return_counts=True)
     # An input that very many rows have is a common value, and not a copy.
@@ -67,16 +69,21 @@ def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> Mask:
     # sort the keys again.
     shared: Mask = rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])
     shared[shared] = np.isin(tested[shared, 1], training[:, 1])
-    return shared
+    if not shared.any():
+        return shared, False
+    # Chance also makes training rows equal, at about the same rate, and then their labels need not agree.
+    is_usual = shared.mean() <= MAX_EXCESS * counts[counts > 1].sum() / len(training)
+    return shared, bool(is_usual and len(np.unique(training[:, 1])) > len(inputs))
 
 
-def leave_out_copies(shared: Mask) -> tuple[Mask, list[str], list[str]]:
+def leave_out_copies(shared: Mask, *, may_be_chance: bool) -> tuple[Mask, list[str], list[str]]:
     """Return the test examples to leave out, with notes and caveats. `shared` marks the copies of training examples.
 
-    All stay if too few others would remain: then the user has chosen to test on the training examples.
+    All stay if too few others would remain: then the user has chosen to test on the training examples. They
+    also stay if they `may_be_chance`, since a test without the rows whose labels are usual would be too hard.
     """
     copies = int(shared.sum())
-    if copies and are_enough(len(shared) - copies, len(shared)):
+    if copies and not may_be_chance and are_enough(len(shared) - copies, len(shared)):
         return (
             shared,
             [f"Test examples that do not count, because copies of them train: {copies:,} of {len(shared):,}"],

@@ -16,9 +16,9 @@ from edgetrain.common.text.figures import format_apart, format_metric, name_metr
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
-from edgetrain.contracts.datasets import ONLY_NEW
 from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
+from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.omissions import list_omission_advice
@@ -95,7 +95,7 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
     # `TEST_PART` is set if only half of the test set was reported, because the other half chose the round.
     is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
-    is_same_data &= _list_selections(new) == _list_selections(old)
+    is_same_data &= _count_tests(new) == _count_tests(old) or None in (_count_tests(new), _count_tests(old))
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
     chance = explain_published_chance(new, new.metrics, old.metrics)
     return compare_metrics(
@@ -103,10 +103,12 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
     ).model_copy(update={"interface_change": change})
 
 
-def _list_selections(manifest: Manifest) -> list[str]:
-    """Return the caveat which says that a version was measured on only the new test examples, if it has that."""
+def _count_tests(manifest: Manifest) -> int | None:
+    """Return on how many test examples a version was measured, which are fewer if it has trained on some."""
     quality = read_quality_of(manifest)
-    return [] if quality is None else [caveat for caveat in quality.caveats if caveat.startswith(ONLY_NEW)]
+    if isinstance(quality, Quality):
+        return quality.test.pictures
+    return None if quality is None else quality.examples
 
 
 def explain_chance(

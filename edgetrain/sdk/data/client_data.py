@@ -25,7 +25,7 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
-from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, MOSTLY_ZERO, RECURRING_INPUTS
+from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, MOSTLY_ZERO, RECURRING_INPUTS, TESTS_KNOWN_SOURCES
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.new_sources import NewSources
@@ -297,14 +297,15 @@ def _store_dataset(
         if not entries:
             raise _SideEmpty(part)
     shared = np.zeros(len(tests), np.bool_)
+    may_be_chance = False
     recurring_share = 0.0
     if state.trained:
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained[:, 0], source.recurring_inputs)
-        shared = find_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
+        shared, may_be_chance = find_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
         recurring_share = float(is_recurring.mean())
-    left_out, notes, caveats = leave_out_copies(shared)
+    left_out, notes, caveats = leave_out_copies(shared, may_be_chance=may_be_chance)
     tests.remove(left_out)
     index = DataIndex(
         task=task.name,
@@ -330,6 +331,7 @@ def _store_dataset(
             **({FORECASTS: True} if is_forecast(task) else {}),
             **({MOSTLY_ZERO: True} if are_mostly_zero(task, np.sum([*state.zeros.values()], axis=0)) else {}),
             **({RECURRING_INPUTS: True} if recurring_share >= MIN_CAVEAT_SHARE else {}),
+            **({TESTS_KNOWN_SOURCES: True} if new_sources.caveats else {}),
             **({TRACED: True} if source.has_traced_sides else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
         },

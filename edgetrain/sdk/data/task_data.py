@@ -21,6 +21,7 @@ import numpy.typing as npt
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
 from edgetrain.contracts.datasets import MOSTLY_ZERO
+from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import (
     find_shared_rows,
@@ -102,10 +103,14 @@ def store_split(
     # The test set was drawn from the examples, and not given by the task, so the sides of earlier imports apply.
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
-    shared = find_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
-    left_out, notes, caveats = leave_out_copies(shared)
+    shared, may_be_chance = find_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
+    left_out, notes, caveats = leave_out_copies(shared, may_be_chance=may_be_chance)
     if left_out.any():
-        examples = replace(examples, test_x=examples.test_x[~left_out], test_y=examples.test_y[~left_out])
+        kept = ~left_out
+        test_weights = take_rows(examples.test_sample_weight, kept)
+        examples = replace(
+            examples, test_x=examples.test_x[kept], test_y=examples.test_y[kept], test_sample_weight=test_weights
+        )
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y, examples.test_sample_weight)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}

@@ -13,10 +13,9 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import DataIndex, RunRecord
-from edgetrain.contracts.datasets import FORECASTS, are_enough
+from edgetrain.contracts.datasets import FORECASTS, TESTS_KNOWN_SOURCES, are_enough
 from edgetrain.datasets.boxes.images import IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, KnownSides
-from edgetrain.datasets.holdout.new_sources import KNOWN_SOURCES
 from edgetrain.datasets.logs.forecast_source import TEST_SHARE
 from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.federation import Federation
@@ -223,7 +222,7 @@ class _Search:
         """Return the test rows that are trained, or whose sources are; and whether the clients' test sets have any."""
         test = self._test
         trained: Array = known.find(test.keys, test.fingerprints)["trained"].copy()
-        by_source = not tests_later(self.index) and KNOWN_SOURCES not in self.index.caveats
+        by_source = not tests_later(self.index) and TESTS_KNOWN_SOURCES not in self.index.source
         knows_clients = False
         for part in self._parts:
             found = known.find(part.keys, part.fingerprints)["trained"]

@@ -16,7 +16,6 @@ from functools import partial
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, Manifest, RunRecord, TaskSpec
-from edgetrain.contracts.datasets import ONLY_NEW
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
@@ -55,12 +54,10 @@ def judge_run_in_cloud(
         deadline: The time of `time.monotonic` at which the measurement of the live version is given up.
     """
     spec = read_record(models, keys.model_file(run.task, new.version, keys.SPEC_FILE), TaskSpec)
-    metrics, live_result = measure_both(models, new, live, test_set, index, deadline)
-    caveats = live_result.caveats
     # The number of new examples and the stored results come from the data, and a protected run publishes neither.
-    if run.is_protected:
-        caveats = tuple(caveat for caveat in caveats if not caveat.startswith(ONLY_NEW))
-    elif live is not None and live_result.metrics:
+    metrics, live_result = measure_both(models, new, live, test_set, index, deadline, counts_new=not run.is_protected)
+    caveats = live_result.caveats
+    if not run.is_protected and live is not None and live_result.metrics:
         # Both versions' results are stored with the task's models, as a `MeasuredPair`.
         both = {new.version: metrics, live.version: live_result.metrics}
         record_comparison(models, run.task, MeasuredPair(metrics=both, caveats=caveats, margin=live_result.margin))

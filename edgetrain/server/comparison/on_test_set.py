@@ -241,11 +241,13 @@ def measure_both(
     test_set: bytes,
     index: DataIndex,
     deadline: float = math.inf,
+    *,
+    counts_new: bool = True,
 ) -> tuple[dict[str, float], LiveResult]:
     """Return the metrics of a new version on its test set, and the live version's result on the same examples.
 
     `test_set` is the content of the test file of `index`. Only the examples count that are new to both.
-    `deadline` limits only the live version's measurement.
+    `deadline` limits only the live version's measurement. With `counts_new`, a caveat says how many examples count.
 
     Raises:
         NotComparable: the new version has trained on too many of them.
@@ -263,5 +265,5 @@ def measure_both(
             return measured.metrics, LiveResult(obstacle=obstacle)
         of_live = measure_live(models, live, folder, test_spec, x, y, tested, deadline)
     # The last caveat of `tested` says how many examples are new.
-    caveats = (*of_live.caveats, *tested.caveats[len(index.caveats) :])
+    caveats = (*of_live.caveats, *(tested.caveats[len(index.caveats) :] if counts_new else ()))
     return measured.metrics, replace(of_live, caveats=caveats, margin=measure_margin(measured.sourced, of_live.sourced))

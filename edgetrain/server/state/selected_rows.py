@@ -29,5 +29,5 @@ def renumber_worst(results: Results, test: FileEntry) -> Results:
     if isinstance(quality, Assessment):
         worst = tuple(one.model_copy(update={"row": test.rows[one.row]}) for one in quality.worst)
         quality = quality.model_copy(update={"worst": worst})
-    pictures = tuple(one.model_copy(update={"row": test.rows[one.row]}) for one in results.pictures)
-    return results.model_copy(update={"quality": quality, "pictures": pictures})
+    images = tuple(one.model_copy(update={"row": test.rows[one.row]}) for one in results.pictures)
+    return results.model_copy(update={"quality": quality, "pictures": images})

@@ -13,6 +13,7 @@ from tests.helpers.cli.outcome import Outcome
 
 #: Commands that use the API or run on devices or at sites, without permissions in the account.
 WITHOUT_RIGHTS = {"detect", "device run", "device train", "site approve", "site withdraw"}
+WITHOUT_RIGHTS |= {"device forget-training", "site forget-training"}
 #: Sites may be invited for a task that is then generated from their description.
 #: A saved simulation brings its task along.
 FOR_NEW_TASKS = {"sites invite", "sites describe", "models import-pretrained"}

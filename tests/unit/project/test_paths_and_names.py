@@ -31,6 +31,8 @@ NOT_IN_THE_REPOSITORY = {
     # Names of other projects, and a column of public data.
     *("BucketDeployment", "autoDeleteObjects", "ClientContext", "SageMakerCreateTrainingJob", "wait_for_function"),
     *("DYNAMIC_UPDATE_SLICE", "XlaDynamicUpdateSlice", "min_train_nodes", "secure_mode", "bleu_score", "yr_renovated"),
+    # A file of Speech Commands.
+    "0a7c2a8d_nohash_0",
     # An earlier alarm.
     "ScoresDrifted",
 }
