@@ -20,10 +20,10 @@ from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, name_sources, note_sources
 from edgetrain.datasets.holdout.stretches import (
-    choose_later,
+    cut_equal_stretches,
     find_dominant,
     find_long,
-    name_stretches,
+    mark_last_of_classes,
     split_rows,
 )
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
@@ -188,8 +188,8 @@ def _cut_frames(files: Files, order: Array, photographs: Array, share: float) ->
     """Return which of the frames in this `order` are later ones, and their stretches. Copies follow their frame."""
     _, firsts, places = np.unique(photographs, return_index=True, return_inverse=True)
     frames = order[np.sort(firsts)]
-    later = choose_later(files.classes[frames], share)
-    stretches = name_stretches(files.contents[frames], files.classes[frames], later)
+    later = mark_last_of_classes(files.classes[frames], share)
+    stretches = cut_equal_stretches(files.contents[frames], files.classes[frames], later)
     of_frames = np.argsort(np.argsort(firsts))[places]
     return later[of_frames], stretches[of_frames]
 

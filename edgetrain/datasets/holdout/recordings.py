@@ -15,7 +15,7 @@ from edgetrain.datasets.holdout.file_sources import Files, FileSources, find_fil
 from edgetrain.datasets.holdout.known_sides import TEST
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import Sources
-from edgetrain.datasets.holdout.stretches import choose_later, find_dominant, name_stretches, split_rows
+from edgetrain.datasets.holdout.stretches import cut_equal_stretches, find_dominant, mark_last_of_classes, split_rows
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.splits import Split
 from edgetrain.notes import Note
@@ -120,9 +120,10 @@ class Recordings:
         total = self._counts[row] if self._is_apart else self._counts.sum()
         share = hold_out.choose_share(int(total)) if isinstance(hold_out, ImportHoldOut) else hold_out.share
         classes = np.zeros(len(x))
-        later = choose_later(classes, share if is_tested else 0)
+        later = mark_last_of_classes(classes, share if is_tested else 0)
         # The file's own key tells its silence from that of another.
-        sources = name_stretches(hash_rows(x) ^ self._keys[row] ^ np.arange(len(x), dtype=np.uint64), classes, later)
+        keys = hash_rows(x) ^ self._keys[row] ^ np.arange(len(x), dtype=np.uint64)
+        sources = cut_equal_stretches(keys, classes, later)
         kept = later if held_out else np.arange(len(x)) < max(1, len(x) - later.sum() - overlap * later.any())
         return x[kept], sources[kept]
 

@@ -20,9 +20,10 @@ from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, ta
 from edgetrain.datasets.holdout.id_names import Naming
 from edgetrain.datasets.holdout.ids import MIN_IDS, do_repeat
 from edgetrain.datasets.holdout.neighbours import are_clients_sources, are_ordered_together, read_labels
-from edgetrain.datasets.holdout.row_stretches import cut_stretches, mark_later, name_stretches
+from edgetrain.datasets.holdout.row_stretches import cut_stretches, mark_last_stretches, name_by_first_rows
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
+from edgetrain.datasets.holdout.stretches import TESTED_STRETCHES
 from edgetrain.datasets.holdout.timelines import Timeline, find_timeline
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.sources import ClientPart
@@ -39,8 +40,6 @@ MAX_SMALL: Final = 64
 #: A run of one label is cut if it has more than this share of its class, which could otherwise not have both sides.
 #: For numbers, it is this share of a client's rows.
 MAX_RUN: Final = 0.4
-#: Stretches are kept so short that the test set has about this many.
-FEW_STRETCHES: Final = 6
 #: With fewer later stretches there is hardly an interval, so the test set is drawn from all.
 MIN_STRETCHES: Final = 3
 #: The default test set grows up to this share, if it needs that to have every class.
@@ -216,7 +215,7 @@ class RowSources:
             masks = []
             stretches = 0
             for (timeline, starts), own in zip(cuts, labels, strict=True):
-                is_later = mark_later(starts, len(own), share)
+                is_later = mark_last_stretches(starts, len(own), share)
                 stretches += int(is_later[starts].sum())
                 masks.append(timeline.restore(is_later))
             later = np.concatenate(masks)
@@ -236,7 +235,7 @@ class RowSources:
             # The user wants the last rows of every client, even of one that has a single run.
             max_runs = np.minimum(max_runs, of_classes) if self._hold_out.last else of_classes
         tested = (plan.share or HoldOut.share) * len(y)
-        max_length = int(tested * min(1, plan.clients / FEW_STRETCHES))
+        max_length = int(tested * min(1, plan.clients / TESTED_STRETCHES))
         starts = cut_stretches(x, ranks, max_runs, max_length, are_classes=plan.totals is not None)
         return starts if timeline.ticks is None else np.asarray(timeline.ticks[starts])
 
@@ -253,8 +252,10 @@ class RowSources:
             cut = timeline, self._cut(plan, rows, timeline)
         timeline, starts = cut
         firsts = starts if timeline.order is None else timeline.order[starts]
-        sources = np.repeat(name_stretches(x[firsts]), np.diff(starts, append=len(y)))
-        later = timeline.restore(mark_later(starts, len(y), plan.share)) if plan.kind == "later" else None
+        sources = np.repeat(name_by_first_rows(x[firsts]), np.diff(starts, append=len(y)))
+        later = None
+        if plan.kind == "later":
+            later = timeline.restore(mark_last_stretches(starts, len(y), plan.share))
         return replace(rows, sources=timeline.restore(sources), later=later)
 
 

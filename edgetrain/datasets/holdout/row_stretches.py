@@ -3,6 +3,9 @@
 A *run* is consecutive examples with the same label, and a *break* is a jump of the inputs, as between two recordings.
 A stretch ends where the label changes, or in a run that is too long to have one side, preferably at a break. All arrays
 have the examples in the order of time, and a *start* is the position of a stretch's first example.
+
+Here the stretches are cut first, and the test is made of whole ones. For frames and windows, `stretches.py` chooses the
+test first, and cuts it afterwards.
 """
 
 from typing import Final
@@ -12,6 +15,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.neighbours import ALIKE, find_overlap, spread_evenly
 from edgetrain.datasets.holdout.sources import Sources
+from edgetrain.datasets.holdout.stretches import mark_changes
 from edgetrain.tasks.example_identity import Mask, hash_rows
 
 #: Examples are independent at the distance from which they differ by this fraction of what any two do.
@@ -42,7 +46,7 @@ def cut_stretches(x: Array, labels: Array, max_runs: Array, max_length: int, *, 
     length = max(length, len(x) // MAX_STRETCHES)
     usual = np.median(jumps)
     is_break = jumps > max((1 + usual) / 2, usual + MIN_DEVIATIONS * np.median(np.abs(jumps - usual)))
-    changes = np.append(True, labels[1:] != labels[:-1])
+    changes = mark_changes(labels)
     may_start = changes.copy() if are_classes else np.arange(len(x)) == 0
     for further in (is_break & (are_classes | changes), changes):
         may_start |= further & (_measure_runs(may_start) > max_runs)
@@ -53,7 +57,7 @@ def cut_stretches(x: Array, labels: Array, max_runs: Array, max_length: int, *, 
     return _join_short(np.flatnonzero(may_start), jumps, length)
 
 
-def name_stretches(firsts: Array) -> Sources:
+def name_by_first_rows(firsts: Array) -> Sources:
     """Return the keys of stretches from the inputs of their first examples, so that they stay as a log grows."""
     keys = hash_rows(firsts)
     order = np.argsort(keys, kind="stable")
@@ -62,7 +66,7 @@ def name_stretches(firsts: Array) -> Sources:
     return ~keys.view(np.int64)
 
 
-def mark_later(starts: Array, count: int, share: float) -> Mask:
+def mark_last_stretches(starts: Array, count: int, share: float) -> Mask:
     """Return which of `count` examples are in the last stretches that come nearest to a share of them.
 
     That is none if the last stretch has most of the examples.

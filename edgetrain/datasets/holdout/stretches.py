@@ -18,7 +18,7 @@ MIN_SOURCES: Final = 4
 #: A source is long if it has more than this fraction of a class.
 MAX_OF_A_CLASS: Final = 0.8
 #: About this many stretches are tested. More would be too short to be independent, and fewer give a wide interval.
-TESTED: Final = 6
+TESTED_STRETCHES: Final = 6
 #: If a class has this many runs of consecutive examples, none of them is cut.
 MIN_RUNS: Final = 4
 
@@ -40,6 +40,11 @@ def find_dominant(sources: Array, groups: Array) -> Mask:
     return np.isin(sources, sources[counts[pairs] > MAX_OF_A_CLASS * totals[places]])
 
 
+def mark_changes(labels: Array) -> Mask:
+    """Return which examples, in the order of time, begin a run of one label."""
+    return np.append(True, labels[1:] != labels[:-1])
+
+
 def find_run_starts(classes: Array) -> Array:
     """Return for each example in the order of time the first one from which it cannot be parted.
 
@@ -47,12 +52,12 @@ def find_run_starts(classes: Array) -> Array:
     be cut anywhere.
     """
     places = np.arange(len(classes))
-    is_first = np.append(True, classes[1:] != classes[:-1])
+    is_first = mark_changes(classes)
     labels, runs = np.unique(classes[is_first], return_counts=True)
     return np.maximum.accumulate(np.where(is_first | np.isin(classes, labels[runs < MIN_RUNS]), places, 0))
 
 
-def choose_later(classes: Array, share: float) -> Mask:
+def mark_last_of_classes(classes: Array, share: float) -> Mask:
     """Return which of a source's examples, in the order of time, are the last `share` of their class."""
     starts = find_run_starts(classes)
     tested = np.zeros(len(classes), np.bool_)
@@ -63,12 +68,12 @@ def choose_later(classes: Array, share: float) -> Mask:
     return tested
 
 
-def name_stretches(keys: Array, classes: Array, tested: Mask) -> Sources:
+def cut_equal_stretches(keys: Array, classes: Array, tested: Mask) -> Sources:
     """Return the stretch of each of a source's examples, which are in the order of time. None has both sides.
 
     A stretch is named after the key of its first example.
     """
-    length = max(1, (int(tested.sum()) or len(tested) // TESTED) // TESTED)
+    length = max(1, (int(tested.sum()) or len(tested) // TESTED_STRETCHES) // TESTED_STRETCHES)
     _, firsts, places = np.unique(
         2 * (find_run_starts(classes) // length) + tested, return_index=True, return_inverse=True
     )

@@ -16,7 +16,13 @@ from edgetrain.datasets.holdout.ids import choose_by_name
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, note_sources
-from edgetrain.datasets.holdout.stretches import find_long, find_run_starts, name_starts, name_stretches, split_rows
+from edgetrain.datasets.holdout.stretches import (
+    cut_equal_stretches,
+    find_long,
+    find_run_starts,
+    name_starts,
+    split_rows,
+)
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.logs.labelled import choose_last
 from edgetrain.inputs.logs.series import number_values
@@ -140,5 +146,5 @@ def _cut_stretches(windows: ClientWindows, is_long: Mask, tested: Mask) -> Sourc
         # Equal windows, such as those of a sensor at rest, must not give two stretches one name.
         keys = windows.keys[rows].view(np.int64) ^ sources[rows] ^ np.arange(len(rows))
         keys[0] = sources[rows[0]]
-        sources[rows] = name_stretches(keys, windows.classes[rows], tested[rows])
+        sources[rows] = cut_equal_stretches(keys, windows.classes[rows], tested[rows])
     return sources
