@@ -20,7 +20,7 @@ NoteCode = Literal[
     "irregularity",  # of a log: the subject is the remark, and the amount says how often it applies
     "rows",  # the place that a remark is about: the amount is the number of its rows
     # How a test set was chosen.
-    "sources",  # which sources were found, whose examples share a side
+    "sources",  # which sources were found, whose examples share a side: the subject says what they are
     "trained_on_test_names",  # data that are named like a test set were used for training
     "sides_kept",  # examples of earlier imports stay in the training or the test set
     "known_clients",  # the test examples are from clients that also train

@@ -230,6 +230,7 @@ class AnswerResults(Contract):
 class Assessment(AnswerResults):
     """A model's results on its test set, also by client, and those for new clients if folds have measured them."""
 
+    source_kind: str | None = optional("What the test's sources are, such as `values of patient_id`.")
     image_model: str | None = optional("The name of the model, if it classifies colour images.")
     by_client: ByClient = None
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")

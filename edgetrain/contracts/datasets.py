@@ -36,6 +36,8 @@ MOSTLY_ZERO: Final = "mostly_zero"
 TESTS_KNOWN_SOURCES: Final = "tests_known_sources"
 #: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.
 RECURRING_INPUTS: Final = "recurring_inputs"
+#: The key in `source` for the share of the training rows whose inputs equal those of another by chance, if any do.
+EQUAL_BY_CHANCE: Final = "equal_by_chance"
 #: The fewest new examples on which a figure is stated, unless they are at least half of all.
 MIN_NEW_EXAMPLES: Final = 30
 #: The caveat for a data set with `CLIENT_FOLDS`. It applies to results that were not measured by folds.
@@ -199,6 +201,11 @@ class DataIndex(Contract):
     def has_recurring_inputs(self) -> bool:
         """Return whether equal inputs occur at different times, so that they are no sign of a copy."""
         return FORECASTS in self.source or RECURRING_INPUTS in self.source
+
+    @property
+    def source_kind(self) -> str | None:
+        """Return what the sources of the test examples are, such as "values of patient_id", if that is known."""
+        return next((one.subject for one in self.note_codes.values() if one.code == "sources" and one.subject), None)
 
     def read_notes(self) -> tuple[str, ...]:
         """Return the notes with their codes."""

@@ -90,6 +90,7 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("mean_absolute_percentage_error mean_squared_logarithmic_error", is_error=True),
 }
 MAE: Final = "mean_absolute_error"
+MSE: Final = "mean_squared_error"
 RMSE: Final = "root_mean_squared_error"
 #: The names of the share of examples that get the right class.
 ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})

@@ -87,6 +87,7 @@ class Quality(Contract):
     )
     test: Findings
     tested_by: TestedBy = "cloud"
+    source_kind: str | None = optional("What the test's sources are, such as `values of patient_id`.")
     training: Findings | None = optional("The results on a sample of the training images, as they are.")
     unmeasured: Unmeasured | None = optional(
         "Why there is no `training`: the images are on devices or at sites, the run is private, "

@@ -23,6 +23,15 @@ def add_caveats(results: ResultsT, caveats: Sequence[str]) -> ResultsT:
     return cast("ResultsT", results.model_copy(update={"caveats": tuple(dict.fromkeys((*results.caveats, *caveats)))}))
 
 
+def add_source_kind(results: ResultsT, kind: str | None) -> ResultsT:
+    """Return a model's results on an imported test set with what its sources are (`DataIndex.source_kind`)."""
+    counts = results.test if isinstance(results, Quality) else results
+    # Whole test clients and a forecast's periods take the place of the import's sources.
+    if not counts.sources or counts.clients or (isinstance(counts, Assessment) and counts.are_periods):
+        return results
+    return cast("ResultsT", results.model_copy(update={"source_kind": kind}))
+
+
 def find_effective(results: ModelResults | Findings | None) -> float | None:
     """Return how many independent examples a test is worth, or None if its examples have no sources or weights."""
     counts = results.test if isinstance(results, Quality) else results

@@ -17,7 +17,9 @@ from typing import Annotated, Any, Final, Literal, Protocol, TypeAlias
 from edgetrain.common.option_panels import DATASET, FOLDERS, IMAGES, PUBLIC, RECORDINGS, SPLIT, TABLES
 from edgetrain.common.options import Option
 from edgetrain.common.reading_options import ReadingOptions
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
+from edgetrain.errors import UsageError
 
 
 class Frame(Protocol):
@@ -310,6 +312,13 @@ class OptionFields(ReadingOptions, _FirstFields):
             "0 takes them from the bounds (default: 0.5 if there are enough clients).",
         ),
     ] = None
+
+    def __post_init__(self) -> None:
+        if self.sources is not None and not str(self.sources).strip():
+            raise UsageError(
+                f"{option('sources')} is empty: expected the name of a column, or none to test on single examples; "
+                "without this option, the sources are searched"
+            )
 
     def given(self) -> list[str]:
         """Return the names of the options that are set."""

@@ -29,6 +29,7 @@ from edgetrain.datasets.arrays.id_arrays import choose_id_array, read_id_array
 from edgetrain.datasets.client_parts import Examples, join_parts, repeat_files
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources, join_rows
 from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.sources import replace_source_kind
 from edgetrain.datasets.holdout.train_test_split import HoldOut as HoldOut
 from edgetrain.datasets.owners import RENAMED, client_ids
 from edgetrain.datasets.source_counts import SourceCounts
@@ -253,6 +254,8 @@ class NpzSource(ClientSource):
         if sources.has_ids:
             remarks.drop(f"{SKIPPED_ARRAY} {sources.column}")
         self.notes = [*remarks.sentences(), *sources.describe(), *sides.describe_copies()]
+        if self.has_own_test:
+            self.notes = replace_source_kind(self.notes, "")
 
     def _read_clients(
         self, remarks: Remarks, counts: SourceCounts, tests: dict[str, ClientPart]

@@ -20,7 +20,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import Sources
+from edgetrain.datasets.holdout.sources import STRETCHES, Sources, replace_source_kind
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, checked_examples
@@ -156,7 +156,10 @@ class WithTestSet(ClientSource):
         self.notes = self._source.notes
         self.columns = self._source.columns
         ids = self._read_ids()
-        sources = find_test_sources(*self._test, self._sources) if ids is None else ids
+        sources = ids
+        if ids is None:
+            sources = find_test_sources(*self._test, self._sources)
+            self.notes = replace_source_kind(self.notes, STRETCHES)
         yield ClientPart(NO_CLIENT, True, *self._test, sample_weight=next(iter(self._weights), None), sources=sources)
 
 

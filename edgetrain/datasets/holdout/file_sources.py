@@ -18,7 +18,7 @@ from edgetrain.datasets.holdout.frame_order import list_orders, order_frames, pa
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, name_sources, note_sources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, STRETCHES, Sources, draw_sources, name_sources, note_sources
 from edgetrain.datasets.holdout.stretches import (
     cut_equal_stretches,
     find_dominant,
@@ -103,11 +103,12 @@ class FileSources:
         new = np.count_nonzero(~np.isin(held_out, self.keys[trains]))
         return bool(new < min(ENOUGH_SOURCES, max(len(held_out) / 2, min(3, len(held_out)))))
 
-    def describe(self, what_stays: str, hold_out: HoldOut, *, has_test: bool, is_redrawn: bool) -> Note:
+    def describe(self, what_stays: str, kind: str, hold_out: HoldOut, *, has_test: bool, is_redrawn: bool) -> Note:
         """Return the line that says what was done.
 
         Args:
             what_stays: the files that stay together, such as "Images of one clip".
+            kind: what such sources are, in the plural.
             hold_out: the settings of the test set.
             has_test: whether the data have their own test files.
             is_redrawn: whether Edgetrain has drawn further ones.
@@ -119,11 +120,13 @@ class FileSources:
             said = (
                 f"The images are frames of too few clips, so later frames are tested: {count}, each a stretch of time"
             )
+            kind = STRETCHES
         elif self.is_long.any() and is_divided:
             said += ", and long clips are tested on their later frames"
+            kind += f", and {STRETCHES}"
         if is_redrawn and is_divided:
             said += ". Too few of the test split's sources are new, so others are held out from the training split"
-        return note_sources(said, option("sources", NO_SOURCES))
+        return note_sources(said, kind, option("sources", NO_SOURCES))
 
 
 def find_file_sources(files: Files, hold_out: HoldOut) -> FileSources:

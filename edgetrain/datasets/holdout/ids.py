@@ -133,10 +133,14 @@ class _Column:
 
     @cached_property
     def is_panel(self) -> bool:
-        """Whether each of many values has one block of consecutive rows, and these are about equally long."""
+        """Whether it has many values, each with about equally many rows."""
         sizes = np.bincount(self.ranks)
-        is_in_blocks = np.count_nonzero(np.diff(self.ranks)) < len(sizes)
-        return bool(len(sizes) >= FEW and is_in_blocks and sizes.max() <= 2 * np.median(sizes))
+        return bool(len(sizes) >= FEW and sizes.max() <= 2 * np.median(sizes))
+
+    @cached_property
+    def is_in_blocks(self) -> bool:
+        """Whether the rows of each value are consecutive."""
+        return bool(np.count_nonzero(np.diff(self.ranks)) <= self.ranks.max())
 
     def measure_distances(self, pairs: Array) -> Array:
         """Return how much the rows of each pair differ in this column. `pairs` is [2, pairs]."""
@@ -294,7 +298,9 @@ def _weigh(
         return repeats_within or is_related
     # In a study, most inputs change from visit to visit, and only a few describe the person.
     fixed = sum(one < FIXED for one in of_inputs)
-    if (column.is_panel and fixed) or (count > MAX_CATEGORIES and fixed > 1 and of_label < RELATED):
+    if column.is_panel and fixed >= (1 if column.is_in_blocks else 2):
+        return True
+    if count > MAX_CATEGORIES and fixed > 1 and of_label < RELATED:
         return True
     needs_code = column.naming == Naming.UNKNOWN or (column.naming == Naming.THING and is_input)
     if needs_code and not (column.words or column.is_code):

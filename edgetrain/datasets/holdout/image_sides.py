@@ -42,6 +42,7 @@ THREADS: Final = 4
 #: The number of files that are handed to the threads at a time.
 AT_ONCE: Final = 64
 TOGETHER: Final = "Images of one clip, person or photograph"
+KIND: Final = "clips, people or photographs"
 
 
 class OwnedImage(NamedTuple):
@@ -242,7 +243,8 @@ class ImageGroups:
         """Return the notes and the caveats: about the sources, or about test images that copy training images."""
         if self._sources is not None:
             has_test = bool((self._own_sides == TEST).any())
-            return [self._sources.describe(TOGETHER, self._hold_out, has_test=has_test, is_redrawn=self.is_redrawn)], []
+            note = self._sources.describe(TOGETHER, KIND, self._hold_out, has_test=has_test, is_redrawn=self.is_redrawn)
+            return [note], []
         if not isinstance(self._hold_out, ImportHoldOut):
             return [], []
         tested, trained = (self._originals[self._sides == side] for side in (TEST, TRAINING))

@@ -3,7 +3,10 @@
 Such copies make a model look better than it is, so an import leaves them out. Equal rows are not always copies: if the
 columns allow only few combinations, rows are equal by chance, and none is a copy (ADR 61).
 
-The callers are imports and simulations (`edgetrain.sdk.data`), and `image_sides.py`. A *row* is one example's input.
+Rows with a training row's inputs are all measured if chance explains them, and are otherwise all left out. A row's own
+label does not decide, since only those would then remain that a model has learned to answer wrongly.
+
+The callers are imports, simulations, evaluations on files, and `image_sides.py`. A *row* is one example's input.
 Its *key* is a 64-bit hash of its numbers (`hash_rows`), and `Keys` is an array of these. Keys are *telling* if equal
 ones indicate a copy. A *note* is a message of the import, whereas a *caveat* is stored with the data set, and warns of
 its metrics.
@@ -24,6 +27,8 @@ MIN_CAVEAT_SHARE: Final = 0.01
 MIN_PAIRS: Final = 20
 #: Test rows that equal a training row this many times as often as training rows do are copies.
 MAX_EXCESS: Final = 2
+#: Up to this share of the repeated inputs may have a second label by mistake, and the others are still copies.
+MIN_DISAGREEING: Final = 0.05
 #: An arbitrary odd number. It keeps the hash of a label from cancelling that of an input, which has the same factors.
 LABEL_FACTOR: Final = np.uint64(0x9E3779B97F4A7C15)
 
@@ -54,10 +59,31 @@ def hash_examples(x: Rows, y: Array) -> Keys:
     return np.stack([inputs, inputs + LABEL_FACTOR * hash_rows(y)], axis=1)
 
 
-def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> tuple[Mask, bool]:
-    """Return which test examples equal a training example in input and label, and whether that may be chance.
+def measure_chance(training: Keys) -> float:
+    """Return the share of the training rows whose inputs recur by chance, which shows in labels that do not agree.
 
     `training` is the result of `hash_examples` for all training examples.
+    """
+    _, places, counts = np.unique(training[:, 0], return_inverse=True, return_counts=True)
+    is_repeated = (counts > 1) & (counts < MIN_COMMON_COUNT)
+    repeated = training[is_repeated[places], 1]
+    disagreements = len(np.unique(repeated)) - is_repeated.sum()
+    return len(repeated) / len(training) if disagreements > MIN_DISAGREEING * is_repeated.sum() else 0.0
+
+
+def are_by_chance(shared: Mask, chance: float) -> bool:
+    """Return whether the test examples with a training example's inputs are no more than `measure_chance` explains."""
+    return bool(shared.any() and shared.mean() <= MAX_EXCESS * chance)
+
+
+def find_shared_rows(training: Keys, chance: float, test_x: Array, test_y: Array) -> tuple[Mask, bool]:
+    """Return which test examples are copies of training examples, and whether that may be chance.
+
+    Args:
+        training: the result of `hash_examples` for all training examples.
+        chance: that of `measure_chance`.
+        test_x: the test examples' inputs.
+        test_y: their labels. If equal inputs may be chance, only rows with an equal label could flatter a model.
     """
     if not len(list_telling_keys(test_x, len(training) + len(test_x))):
         return np.zeros(len(test_x), np.bool_), False
@@ -68,12 +94,10 @@ def find_shared_rows(training: Keys, test_x: Array, test_y: Array) -> tuple[Mask
     # `rare` is sorted and has no duplicates, so the two positions of a key differ if it is in `rare`. `np.isin` would
     # sort the keys again.
     shared: Mask = rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])
-    shared[shared] = np.isin(tested[shared, 1], training[:, 1])
-    if not shared.any():
+    if not are_by_chance(shared, chance):
         return shared, False
-    # Chance also makes training rows equal, at about the same rate, and then their labels need not agree.
-    is_usual = shared.mean() <= MAX_EXCESS * counts[counts > 1].sum() / len(training)
-    return shared, bool(is_usual and len(np.unique(training[:, 1])) > len(inputs))
+    shared[shared] = np.isin(tested[shared, 1], training[:, 1])
+    return shared, True
 
 
 def leave_out_copies(shared: Mask, *, may_be_chance: bool) -> tuple[Mask, list[str], list[str]]:

@@ -14,7 +14,7 @@ from edgetrain.datasets.class_layout import Sorted
 from edgetrain.datasets.holdout.file_sources import Files, FileSources, find_file_sources
 from edgetrain.datasets.holdout.known_sides import TEST
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import Sources
+from edgetrain.datasets.holdout.sources import STRETCHES, Sources
 from edgetrain.datasets.holdout.stretches import cut_equal_stretches, find_dominant, mark_last_of_classes, split_rows
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.splits import Split
@@ -132,7 +132,9 @@ class Recordings:
         if self._sources is None:
             return []
         together = f"The {noun} of one recording or speaker" if self._sources.is_linked.any() else "Windows of one file"
+        kind = "recordings or speakers" if self._sources.is_linked.any() else "files"
         if self.is_cut.any():
+            kind += f", and {STRETCHES}"
             together = "Files with most of a class are tested on their ends. Other windows of one recording"
         has_test = bool(self.is_test.any())
-        return [self._sources.describe(together, self._hold_out, has_test=has_test, is_redrawn=self._is_redrawn)]
+        return [self._sources.describe(together, kind, self._hold_out, has_test=has_test, is_redrawn=self._is_redrawn)]

@@ -22,7 +22,7 @@ from edgetrain.datasets.holdout.ids import MIN_IDS, do_repeat
 from edgetrain.datasets.holdout.neighbours import are_clients_sources, are_ordered_together, read_labels
 from edgetrain.datasets.holdout.row_stretches import cut_stretches, mark_last_stretches, name_by_first_rows
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, name_sources, note_sources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, STRETCHES, Sources, name_sources, note_sources
 from edgetrain.datasets.holdout.stretches import TESTED_STRETCHES
 from edgetrain.datasets.holdout.timelines import Timeline, find_timeline
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
@@ -166,14 +166,16 @@ class RowSources:
         """Return the line that says which sources were found, if any were."""
         if not self._kinds:
             return []
+        kind = self._kinds.most_common(1)[0][0]
         what = {
             "ids": f"Rows with the same {self.column} stay together",
             "clients": "The label hardly changes within a client, so each client's examples stay together",
             "later": "Neighbouring examples resemble each other, so the last stretches of them are tested",
             "stretches": "Neighbouring examples resemble each other, so stretches of them stay together",
-        }[self._kinds.most_common(1)[0][0]]
+        }[kind]
+        called = {"ids": f"values of {self.column}", "clients": "clients"}.get(kind, STRETCHES)
         count = len(np.unique(np.concatenate(self._keys)))
-        return [note_sources(f"{what}: {count:,} sources", option("sources", NO_SOURCES))]
+        return [note_sources(f"{what}: {count:,} sources", called, option("sources", NO_SOURCES))]
 
     def _decide(self, clients: Sequence[ClientRows], count: int) -> _Plan:
         """Return the plan for `count` clients, of which these are the first."""

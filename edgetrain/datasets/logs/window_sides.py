@@ -15,7 +15,7 @@ from edgetrain.datasets.holdout.id_names import Naming, judge_name
 from edgetrain.datasets.holdout.ids import choose_by_name
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.sides import Sides
-from edgetrain.datasets.holdout.sources import NO_SOURCES, Sources, draw_sources, note_sources
+from edgetrain.datasets.holdout.sources import NO_SOURCES, STRETCHES, Sources, draw_sources, note_sources
 from edgetrain.datasets.holdout.stretches import (
     cut_equal_stretches,
     find_long,
@@ -118,11 +118,14 @@ class WindowSides:
         """Return the line that says what `divide` has done, if it was called."""
         together = f"Windows with the same {id_column}" if id_column else "Windows of one log"
         said = f"{together} stay together: {len(self._whole) + self._stretches:,} sources"
+        kind = f"values of {id_column}" if id_column else "logs"
         if not self._whole:
+            kind = STRETCHES
             said = f"Later windows of each class are tested: {self._stretches:,} sources, each a stretch of time"
         elif self._stretches:
+            kind += f", and {STRETCHES}"
             said += ", and logs with most of a class are tested on their later windows"
-        return [note_sources(said, option("sources", NO_SOURCES))] if self._whole or self._stretches else []
+        return [note_sources(said, kind, option("sources", NO_SOURCES))] if self._whole or self._stretches else []
 
 
 def name_given_sides(windows: ClientWindows, tested: Mask) -> Sources:

@@ -31,6 +31,7 @@ from edgetrain.common.phases import track
 from edgetrain.common.text.answers import in_order, one_spelling
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.holdout.ids import IdFinder
@@ -436,7 +437,11 @@ def choose_encoding(
             f"; {name} is left out, because {explain_left_out(name, reason) if can_keep else reason}"
             for name, reason in left_out.items()
         )
-        raise DataFileInvalid(f"there is no input column besides {label}{reasons}: expected at least one")
+        fault = f"there is no input column besides {label}{reasons}: expected at least one"
+        if can_keep:
+            fault += f", so add a column or more rows, or describe the columns with {option('bounds')}"
+            fault += f" and {option('categories')}"
+        raise DataFileInvalid(fault)
     return Columns(*columns, missing=[*missing], with_rare=with_rare)
 
 

@@ -105,6 +105,8 @@ def verdict_of(
     elif verdict.advice is not None:
         verdict = verdict.model_copy(update={"advice": f"{verdict.advice} {SPENDS_MORE}"})
     remarks = (*list_omission_remarks(quality, task, is_noisy=deviation is not None), *verdict.remarks)
+    if quality is not None and quality.source_kind:
+        remarks = (f"The test's sources are {quality.source_kind}.", *remarks)
     if verdict.assessment is not None:
         thresholds = verdict.assessment.thresholds
     score = main_metric(metrics) if verdict.assessment is None else verdict.assessment.metric

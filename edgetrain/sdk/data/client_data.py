@@ -25,7 +25,14 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
-from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, MOSTLY_ZERO, RECURRING_INPUTS, TESTS_KNOWN_SOURCES
+from edgetrain.contracts.datasets import (
+    CLIENT_FOLDS,
+    EQUAL_BY_CHANCE,
+    FORECASTS,
+    MOSTLY_ZERO,
+    RECURRING_INPUTS,
+    TESTS_KNOWN_SOURCES,
+)
 from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.new_sources import NewSources
@@ -34,11 +41,14 @@ from edgetrain.datasets.holdout.overlap import (
     find_shared_rows,
     hash_examples,
     leave_out_copies,
+    measure_chance,
 )
+from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, DataNotFound
 from edgetrain.inputs.declarations import describe_encoding, is_forecast
 from edgetrain.models.detection.model_choice import MODEL_REASON
+from edgetrain.notes import has_code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import (
@@ -226,7 +236,12 @@ def store_clients(
         return store_marked(federation, store(first_id, settings), history)
     except _SideEmpty as side:
         fault = f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
-        if str(side) == "test" and source.has_owners:
+        if str(side) == "test" and any(has_code(note, "sources") for note in source.notes):
+            fault += (
+                "; their sources, such as people, are too few to test one and still train on each class: "
+                f"add more, or give {option('sources', NO_SOURCES)} if the model is only for those that it knows"
+            )
+        elif str(side) == "test" and source.has_owners:
             fault += (
                 f"; if each client has only one example, test on whole clients with {option('test_clients', '0.2')}"
             )
@@ -298,12 +313,15 @@ def _store_dataset(
             raise _SideEmpty(part)
     shared = np.zeros(len(tests), np.bool_)
     may_be_chance = False
+    chance = 0.0
     recurring_share = 0.0
     if state.trained:
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained[:, 0], source.recurring_inputs)
-        shared, may_be_chance = find_shared_rows(trained[~is_recurring], *tests.arrays()[:2])
+        trained = trained[~is_recurring]
+        chance = measure_chance(trained)
+        shared, may_be_chance = find_shared_rows(trained, chance, *tests.arrays()[:2])
         recurring_share = float(is_recurring.mean())
     left_out, notes, caveats = leave_out_copies(shared, may_be_chance=may_be_chance)
     tests.remove(left_out)
@@ -331,6 +349,7 @@ def _store_dataset(
             **({FORECASTS: True} if is_forecast(task) else {}),
             **({MOSTLY_ZERO: True} if are_mostly_zero(task, np.sum([*state.zeros.values()], axis=0)) else {}),
             **({RECURRING_INPUTS: True} if recurring_share >= MIN_CAVEAT_SHARE else {}),
+            **({EQUAL_BY_CHANCE: chance} if chance else {}),
             **({TESTS_KNOWN_SOURCES: True} if new_sources.caveats else {}),
             **({TRACED: True} if source.has_traced_sides else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),

@@ -20,13 +20,14 @@ import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
-from edgetrain.contracts.datasets import MOSTLY_ZERO
+from edgetrain.contracts.datasets import EQUAL_BY_CHANCE, MOSTLY_ZERO
 from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import (
     find_shared_rows,
     hash_examples,
     leave_out_copies,
+    measure_chance,
 )
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import Rows
@@ -103,7 +104,9 @@ def store_split(
     # The test set was drawn from the examples, and not given by the task, so the sides of earlier imports apply.
     if examples.is_drawn:
         examples = _keep_sides(examples, history.known)
-    shared, may_be_chance = find_shared_rows(hash_examples(examples.x, examples.y), examples.test_x, examples.test_y)
+    trained = hash_examples(examples.x, examples.y)
+    chance = measure_chance(trained)
+    shared, may_be_chance = find_shared_rows(trained, chance, examples.test_x, examples.test_y)
     left_out, notes, caveats = leave_out_copies(shared, may_be_chance=may_be_chance)
     if left_out.any():
         kept = ~left_out
@@ -116,6 +119,8 @@ def store_split(
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
     if are_mostly_zero(task, count_zeros(examples.y)):
         source[MOSTLY_ZERO] = True
+    if chance:
+        source[EQUAL_BY_CHANCE] = chance
     encoding = derive_encoding(task)
     digests = [*(compute_sha256(body) for body, _ in bodies), compute_sha256(test)]
     dataset_id = compute_dataset_id(task.name, {**asdict(split), **serialise_data_settings(task, encoding)}, digests)

@@ -18,10 +18,10 @@ from botocore.exceptions import ClientError
 from edgetrain import keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, Manifest
-from edgetrain.contracts.datasets import are_enough, describe_new_examples
+from edgetrain.contracts.datasets import EQUAL_BY_CHANCE, are_enough, describe_new_examples
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
-from edgetrain.datasets.holdout.overlap import list_telling_keys
+from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, are_by_chance, list_telling_keys
 from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.errors import UsageError
@@ -118,6 +118,10 @@ class TrainedExamples:
         trained = np.concatenate(
             [np.zeros(len(part.y), np.bool_) if one is None else one for part, one in zip(parts, found, strict=True)]
         )
+        chance = min((index.source.get(EQUAL_BY_CHANCE, 0) for index in self.indexes), default=0)
+        if are_by_chance(trained, chance):
+            self.is_checked &= bool(trained.mean() < MIN_CAVEAT_SHARE)
+            trained = np.zeros_like(trained)
         remedy = "measure it on new files"
         # A model that was tested on later examples is meant for the sources that it knows.
         if parts[0].sources is not None and not any(map(tests_later, self.indexes)):

@@ -21,7 +21,7 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.contracts.quality import Quality
-from edgetrain.contracts.results import ModelResults, add_caveats
+from edgetrain.contracts.results import ModelResults, add_caveats, add_source_kind
 from edgetrain.errors import ObjectNotFound
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
@@ -101,6 +101,8 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         metrics = measured.metrics
         if measured.assessment is not None:
             quality = name_lacking_classes(measured.assessment, spec.labels, index.untrained)
+    if quality is not None:
+        quality = add_source_kind(quality, index.source_kind)
     change = find_change(stores.models.get, spec, live)
     decision = judge_training(training.input, MeasuredModel(spec, index, metrics, quality, change), live, live_result)
     scored = ScoredModel(

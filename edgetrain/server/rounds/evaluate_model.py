@@ -46,7 +46,7 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.results import RunQuality, add_caveats
+from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
@@ -89,7 +89,7 @@ from edgetrain.server.rounds.shared import (
     ClientSessions,
     Clock,
     RoundStores,
-    list_caveats,
+    describe_import,
     read_run_index,
     read_spec,
     read_test_set,
@@ -246,7 +246,7 @@ def _record_final_quality(
                 clients,
                 owners,
             )
-        assessment = add_caveats(assessment, list_caveats(stores, run))
+        assessment = describe_import(stores, run, assessment)
         assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
     # Of an assessment by sites or devices, a protected run keeps only these fields.
     elif assessment is not None and run.is_protected:

@@ -19,7 +19,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, Manifest, ReportedRound, RoundReq
 from edgetrain.contracts.drift import EvaluationPoint
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric, metric_of
-from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.results import RunQuality, add_source_kind
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
@@ -183,6 +183,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
             detections = ()
             assessment = assess_on(program, model, x, y, metrics, clients, owners)
     if assessment is not None:
+        assessment = add_source_kind(assessment, None if run.is_protected else index.source_kind)
         return result.model_copy(update={"metrics": metrics, "assessment": assessment})
     # Only a detector has no assessment. Its metrics and findings are computed from its detections.
     # `constant_metrics` are those of a constant box, as a baseline. `min_score` is the version's threshold for a

@@ -20,7 +20,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import SOURCES, ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.quality import ChosenOn, Findings, Quality, Unmeasured
-from edgetrain.contracts.results import RunQuality, add_caveats
+from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
@@ -34,7 +34,7 @@ from edgetrain.server.rounds.run_thresholds import resolve_threshold
 from edgetrain.server.rounds.shared import (
     ClientSessions,
     RoundStores,
-    list_caveats,
+    describe_import,
     read_run_index,
     read_test_set,
     with_lacking_classes,
@@ -154,7 +154,7 @@ def _measure_in_cloud(
     quality = _build_quality(run, model.spec, min_score, chosen_on, test, training)
     quality = quality.with_client_results(rank_evaluations(model.last.clients))
     shown = RunQuality(
-        quality=add_caveats(with_lacking_classes(quality, run, index, model.spec), list_caveats(stores, run)),
+        quality=describe_import(stores, run, with_lacking_classes(quality, run, index, model.spec)),
         pictures=worst_images(*detections_and_truth, labels, min_score),
         images_of="test" if index.validation is None else "validation",
     )

@@ -25,7 +25,7 @@ from edgetrain.contracts import (
     StoredFile,
     TaskSpec,
 )
-from edgetrain.contracts.results import ResultsT
+from edgetrain.contracts.results import ResultsT, add_caveats, add_source_kind
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated.masking.asking import MaskKeeper
@@ -120,6 +120,14 @@ def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
     They come from the data, so a private run publishes none.
     """
     return () if run.is_protected else read_run_index(stores, run).list_caveats()
+
+
+def describe_import(stores: RoundStores, run: RunRecord, results: ResultsT) -> ResultsT:
+    """Return results on the imported test set with its caveats and its kind of sources, unless the run is private."""
+    if run.is_protected:
+        return results
+    index = read_run_index(stores, run)
+    return add_source_kind(add_caveats(results, index.list_caveats()), index.source_kind)
 
 
 def with_lacking_classes(results: ResultsT, run: RunRecord, index: DataIndex, spec: TaskSpec) -> ResultsT:

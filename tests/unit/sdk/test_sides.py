@@ -278,6 +278,35 @@ def test_an_evaluation_on_files_leaves_out_what_the_version_and_its_base_were_tr
         select_new(federation, second, X[:220])
 
 
+def count_measured(x, y, trained, tested):
+    """Return how many rows an import with its own test set measures, and how many an evaluation on files does."""
+    federation = memory_federation()
+    clients = ArraySource(TASK, {"c": (x[trained], y[trained])}, ImportHoldOut(0, sources="none"))
+    index = import_clients(federation, TASK, WithTestSet(TASK, clients, (x[tested], y[tested])))
+    known = TrainedExamples.read(federation.data, federation.models, train(federation, index))
+    is_new = known.select_new([ClientPart("local", False, x[tested], y[tested])])
+    return index.test_examples, is_new.sum(), known.is_checked
+
+
+def test_rows_that_are_equal_by_chance_count_in_an_import_and_on_files():
+    x = X.copy()
+    x[::3] = X[::3][np.random.default_rng(0).integers(100, size=500)]
+    assert count_measured(x, Y, slice(1000), slice(1000, None)) == (500, 500, False)
+    # Far more equal rows than chance explains are copies.
+    on_import, on_files, is_checked = count_measured(x, Y, slice(1000), slice(200, 1200))
+    assert (on_import, is_checked) == (on_files, True)
+    assert on_files == (~np.isin(x[200:1200, 0], x[:1000, 0])).sum()
+
+
+@pytest.mark.parametrize("times", [1, 2])
+def test_a_copy_with_another_label_counts_neither_in_an_import_nor_on_files(times):
+    rows = np.concatenate([np.arange(300).repeat(times), np.arange(200, 500)])
+    y = Y[rows]
+    y[0] = 1 - y[0]  # one mistake does not make doubled rows look like chance
+    y[-300:-250] = 1 - y[-300:-250]
+    assert count_measured(X[rows], y, slice(-300), slice(-300, None)) == (200, 200, True)
+
+
 def test_erasure_forgets_only_that_client(federation):
     train(federation, imported(federation, range(300), 3))
     assert len(update_history(federation, TASK.name).known) == 300

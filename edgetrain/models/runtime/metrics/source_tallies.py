@@ -20,7 +20,16 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Int64
-from edgetrain.common.intervals import Scale, SourceSums, count_effective, spread_of_mean, sum_sources
+from edgetrain.common.intervals import (
+    Interval,
+    Scale,
+    SourceSums,
+    Spread,
+    count_effective,
+    cover_intervals,
+    spread_of_mean,
+    sum_sources,
+)
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
 from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digits
 from edgetrain.models.runtime.metrics.source_intervals import count_worth
@@ -125,9 +134,7 @@ def find_worth(spec: TaskSpec, numbers: Int64, examples: int, rows: int) -> Wort
     covered_examples, sources, covered_rows, weight, inequality = sums[:FIRST_SUMS]
     if not covered_examples:
         return None
-    # These belong to owners without sources and weights.
-    other_rows = rows - covered_rows if covered_examples < examples else 0
-    other_dispersion = other_rows**2 / max(examples - covered_examples, 1)
+    other_rows, other_dispersion = _measure_others(sums, examples, rows)
     plain, balanced = (
         np.add(_measure_dispersions(spec, sums[begin : begin + MEAN_SUMS]), other_dispersion)
         for begin in (FIRST_SUMS, FIRST_SUMS + MEAN_SUMS)
@@ -138,6 +145,53 @@ def find_worth(spec: TaskSpec, numbers: Int64, examples: int, rows: int) -> Wort
         max(float(effect * (inequality + other_rows) / (covered_rows + other_rows)), 1),
         round(examples - covered_examples + sources) if sources < covered_examples else None,
     )
+
+
+def _measure_others(sums: list[float], examples: int, rows: int) -> tuple[float, float]:
+    """Return the rows and the dispersion of the owners that have neither sources nor weights."""
+    covered_examples, _, covered_rows = sums[:3]
+    other_rows = rows - covered_rows if covered_examples < examples else 0
+    return other_rows, other_rows**2 / max(examples - covered_examples, 1)
+
+
+def estimate_absolute_error(numbers: Int64, examples: int, rows: int, mae: float, mse: float | None) -> Interval | None:
+    """Return the interval of a regression's mean absolute error, or None if nothing shows how errors differ.
+
+    Args:
+        numbers: the `SOURCE_NUMBERS` of a tally or a sum; zeros if it has none.
+        examples: the tally's examples.
+        rows: its rows.
+        mae: its mean absolute error.
+        mse: its mean squared error, if that is known.
+    """
+    sums = [float(total) for total in decode_digits(numbers)]
+    other_rows, other_dispersion = _measure_others(sums, examples, rows)
+    weight = sums[3] + other_rows
+    size = len(SourceSums._fields)
+    of_mean = sums[FIRST_SUMS : FIRST_SUMS + MEAN_SUMS]
+    scored = SourceSums(*of_mean[:size]), SourceSums(*of_mean[size : 2 * size])
+    # A row's absolute error has the variance MSE - MAE². The mean of several numbers, steps or rows has at most that.
+    of_row = None if mse is None else max(mse - mae**2, 0)
+    if of_row is None and scored[1].sources > 1:
+        of_row = scored[1].residuals / scored[1].weight_squares
+    intervals = []
+    # As for an imported test set, the interval over sources covers that over examples.
+    for known, dispersion in zip(scored, of_mean[2 * size :], strict=True):
+        unscored = dispersion + other_dispersion
+        effective = weight**2 / (known.weight_squares + unscored)
+        if effective < 1 + 1e-9:
+            return None
+        if known.variance == math.inf:  # one source is like an unscored one
+            variance = 0.0
+            unscored += known.weight_squares
+        else:
+            variance = known.variance * known.weight**2
+        if unscored:
+            if of_row is None:
+                return None
+            variance += unscored * of_row * effective / (effective - 1)
+        intervals.append(Spread(mae, variance / weight**2, effective, examples).estimate("error"))
+    return cover_intervals(*intervals)
 
 
 def _measure_dispersions(spec: TaskSpec, sums: list[float]) -> tuple[float, float]:

@@ -50,9 +50,9 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import rank_evaluations
 from edgetrain.common.intervals import estimate_share
-from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientEvaluation, TaskSpec, trainers
+from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, ClientEvaluation, TaskSpec, trainers
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
+from edgetrain.contracts.metrics import CONSTANT_AP50, MAE, MSE, RMSE, metric_of
 from edgetrain.contracts.quality import Findings
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.findings import findings_of
@@ -69,6 +69,7 @@ from edgetrain.models.runtime.metrics.heads import describe_as_task
 from edgetrain.models.runtime.metrics.source_tallies import (
     SOURCE_NUMBERS,
     Worth,
+    estimate_absolute_error,
     explain_impossible_sources,
     find_worth,
     tally_sources,
@@ -364,7 +365,30 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
         head_spec = describe_as_task(spec, head)
         of_head = assess_metrics(head_spec, {}, examples_of(tally))
         by_head[head.name] = assess_totals(of_head, head_spec, totals.select_head(head), worth)
-    return with_head_results(assess_totals(known, spec, totals, worth), by_head)
+    found = assess_totals(known, spec, totals, worth)
+    if spec.kind == "regression" and not spec.heads:
+        found = _add_error_interval(found, spec, layout, tally, metrics)
+    return with_head_results(found, by_head)
+
+
+def _add_error_interval(
+    found: Assessment, spec: TaskSpec, layout: Layout, tally: Tally, metrics: Mapping[str, float]
+) -> Assessment:
+    """Add the interval of a regression's mean absolute error.
+
+    That of the RMSE would need the errors' fourth powers, whose sum shows little but the largest one.
+    """
+    scores = dict(found.scores)
+    for name, value in metrics.items():
+        if name not in (*spec.evaluated, *spec.own_metrics):  # a user's code may mean something else by a name
+            meaning = spec.loss if name == "loss" and spec.trainer is None else name
+            scores.setdefault(SHORT_METRICS.get(meaning, meaning), value)
+    if MAE not in scores:
+        return found
+    mse = scores[RMSE] ** 2 if RMSE in scores else scores.get(MSE)
+    numbers = _read_sources(layout, tally) if len(tally) > layout.size else np.zeros(SOURCE_NUMBERS, np.int64)
+    interval = estimate_absolute_error(numbers, examples_of(tally), int(tally[ROWS]), scores[MAE], mse)
+    return found if interval is None else found.model_copy(update={"intervals": {MAE: interval}})
 
 
 def assess_client_tallies(spec: TaskSpec, tallies: Mapping[str, Tally]) -> Assessment:

@@ -106,6 +106,30 @@ def test_uneven_numbers_are_ids_if_a_few_inputs_describe_the_person(people, is_s
     assert note.startswith(f"Rows with the same nr stay together: {people} sources")
 
 
+@pytest.mark.parametrize(
+    ("order", "constant", "found"), [("pig", 1, "pig"), ("week", 1, None), ("week", 2, "pig"), ("weight", 2, "pig")]
+)
+def test_an_id_with_several_constant_inputs_is_found_in_any_order(order, constant, found):
+    rng = np.random.default_rng(0)
+    pig, week = np.indices((72, 12)).reshape(2, -1)
+    frame = pd.DataFrame({name: rng.normal(size=72)[pig] for name in ("start", "dose")[:constant]})
+    frame = frame.assign(**{name: rng.normal(size=len(pig)) for name in ("feed", "water", "steps")})
+    frame = frame.assign(pig=4000 + pig**2, week=week, weight=6 * week + frame.start + rng.normal(size=len(pig)))
+    assert read(frame.sort_values(order, kind="stable"), label_column="weight")[0].columns.sources == found
+
+
+@pytest.mark.parametrize("blank", ["", " "])
+def test_a_blank_name_for_the_sources_is_refused(blank):
+    with pytest.raises(UsageError, match="sources is empty: expected the name of a column, or none"):
+        read(visits(), sources=blank)
+
+
+def test_a_few_people_without_a_usable_column_get_a_remedy():
+    frame = visits(3, patient_id=int, sex=lambda one: "fm"[one % 2])[["patient_id", "sex", "a"]]
+    with pytest.raises(DataFileInvalid, match=r"fewer than 10 people .* so add a column or more rows, or describe"):
+        read(frame, label_column="a")
+
+
 def ordinary():
     rng = np.random.default_rng(0)
     frame = pd.DataFrame({name: rng.integers(60, size=1500) for name in ("x1", "x2", "school")})

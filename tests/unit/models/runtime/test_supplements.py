@@ -7,7 +7,9 @@ import pytest
 from sklearn import metrics as sk
 
 from edgetrain import limits
+from edgetrain.contracts.metrics import MAE
 from edgetrain.federated.sums.wide_sums import WIDTH
+from edgetrain.models.evaluation.assessments import judge_assessment
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
 from edgetrain.models.runtime.metrics.evaluation import evaluate
@@ -205,3 +207,52 @@ def test_intervals_contain_the_true_score(world):
             found.append([intervals[name][0] <= true[name] <= intervals[name][1] for name in SCORES])
     assert np.mean(hits, 0).min() >= 0.9
     assert np.mean(of_rows, 0).min() < 0.85
+
+
+@pytest.mark.parametrize("has_weights", [False, True])
+def test_a_regressions_interval_is_that_of_the_pooled_examples(has_weights):
+    program = echo("regression", 1, ("mae",), weighted=True)
+    x, y = (one.repeat(6, 0) for one in sample("regression", 1, (100,)))
+    beside = {"y": y, "sources": np.arange(600) // 6} | ({"sample_weight": draw_weights(600)} if has_weights else {})
+    found = assess_tally(program.spec, summed(program, x, beside, (0, 60, 150, None)))
+    pooled = assess_answers(program.spec, {}, y, x, beside=beside)
+    assert found.intervals == {MAE: pytest.approx(pooled.intervals[MAE])}
+    summary = judge_assessment({"mae": pooled.scores[MAE]}, found, "", is_private=False).summary
+    assert "with 95 % confidence, over sources" in summary
+
+
+@pytest.mark.parametrize("metrics", [("mae",), ("mae", "rmse"), ("mae", "r2")])
+def test_a_regression_without_sources_has_an_interval_from_its_squared_errors(metrics):
+    program = echo("regression", 1, metrics)
+    x, y = sample("regression", 1)
+    errors = np.abs(x - y)
+    low, high = assess_tally(program.spec, summed(program, x, {"y": y})).intervals[MAE]
+    assert errors.mean() - low == pytest.approx(1.964 * errors.std(ddof=1) / 600**0.5, rel=1e-3)
+    assert high - errors.mean() > errors.mean() - low
+
+
+@pytest.mark.parametrize("min_group", [1, 10])
+def test_a_regression_on_one_source_has_no_interval(min_group):
+    program = echo("regression", 1, ("mae", "rmse"))
+    x, y = sample("regression", 1)
+    assert not assess_tally(program.spec, sent(program, x, {"y": y, "sources": np.zeros(600)}, min_group)).intervals
+
+
+@pytest.mark.parametrize(
+    ("owners", "min_group"), [((12, 12, 12), 10), ((4, 6, 8), 10), ((12, 4, 4), 10), ((1,) * 12, 1)]
+)
+def test_a_regressions_interval_contains_the_true_error(owners, min_group):
+    program = echo("regression", 1, ("mae", "r2"))
+    rng = np.random.default_rng(0)
+    sources = np.arange(sum(owners)).repeat(8)
+    true = (1.04 * 2 / np.pi) ** 0.5
+    hits, of_rows = [], []
+    for _ in range(150):
+        y = rng.normal(size=(len(sources), 1)).astype(np.float32)
+        x = y + np.float32(rng.normal(size=(sum(owners), 1))[sources] + rng.normal(0, 0.2, y.shape))
+        total = summed(program, x, {"y": y, "sources": sources}, 8 * np.cumsum([0, *owners]), min_group)
+        for tally, found in ((total, hits), (total[: tally_size(program.spec)], of_rows)):
+            low, high = assess_tally(program.spec, tally).intervals[MAE]
+            found.append(low <= true <= high)
+    assert np.mean(hits) >= 0.9
+    assert np.mean(of_rows) < 0.7
