@@ -438,7 +438,7 @@ def choose_encoding(
             for name, reason in left_out.items()
         )
         fault = f"there is no input column besides {label}{reasons}: expected at least one"
-        if can_keep:
+        if can_keep and any(explain_left_out(name, reason) == reason for name, reason in left_out.items()):
             fault += f", so add a column or more rows, or describe the columns with {option('bounds')}"
             fault += f" and {option('categories')}"
         raise DataFileInvalid(fault)

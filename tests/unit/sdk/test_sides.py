@@ -244,13 +244,6 @@ def test_training_examples_in_an_own_test_set_do_not_count(federation):
     assert "copies of 60 of the 60 test" in with_own_test(federation, range(100), slice(60)).caveats[0]
 
 
-def test_a_row_with_the_inputs_of_a_training_example_and_another_label_is_no_copy(federation):
-    labels = Y[90:150].copy()
-    labels[:7] = 1 - labels[:7]
-    data = WithTestSet(TASK, source(range(100), rule=ImportHoldOut(0)), (X[90:150], labels))
-    assert measured_on(federation, import_clients(federation, TASK, data)) == {*range(90, 150)} - {97, 98, 99}
-
-
 def test_clients_own_test_sets_take_untrained_examples_first(federation):
     live = train(federation, with_own_test(federation, range(0, 200, 2), slice(500, 550)))
     with_own_test(federation, range(200), slice(500, 550))

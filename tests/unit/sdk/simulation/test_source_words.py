@@ -40,5 +40,5 @@ def test_a_test_set_without_that_column_has_other_sources():
 
 def test_one_person_for_each_class_gets_a_remedy():
     with pytest.raises(DataFileInvalid, match=r"too few to test one .*: add more, or give .*sources.*none"):
-        simulate(VISITS[:24], sources="patient_id")
-    assert simulate(VISITS[:24], sources="none").verdict.assessment.source_kind is None
+        simulate(VISITS[:24], clients=2, sources="patient_id")
+    assert simulate(VISITS[:24], clients=2, sources="none").verdict.assessment.source_kind is None
