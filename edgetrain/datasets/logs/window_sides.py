@@ -103,7 +103,8 @@ class WindowSides:
         else:
             tested[whole] = draw_sources(recordings[whole], hold_out.seed) < share
         if is_long.any():
-            tested[is_long] = _choose_later(ClientWindows._make(values[is_long] for values in windows), share, end)
+            of_long: list[Array] = [values[is_long] for values in windows]
+            tested[is_long] = _choose_later(ClientWindows(*of_long), share, end)
         sources = _cut_stretches(windows, is_long, tested)
         self._whole.update(np.unique(sources[whole]).tolist())
         self._stretches += len(np.unique(sources[is_long]))
