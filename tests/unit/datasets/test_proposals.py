@@ -155,7 +155,12 @@ def test_the_column_that_is_learned(folder, names, rows, found):
         (["1.000,5", "1.002,5"] * 120, Number("it", 1001.5, 1.0, decimal=",", thousands=".")),
         (["2024-01-01"] * ROWS, "its dates cover less than two weeks"),
         ([f"note {at}" for at in range(ROWS)], "it has ids or free text"),
-        ([f"town {at // 2 % 101}" for at in range(ROWS)], "it has more than 100 categories"),
+        ([f"town {at % 119}" for at in range(ROWS)], "it has more than 100 categories"),
+        # The rows of each of these towns have a similar size.
+        (
+            [f"town {at // 2 % 101}" for at in range(ROWS)],
+            "it is an id that repeats, which a model would learn by heart",
+        ),
         (range(500, 500 + ROWS), "it counts the rows"),
         ([1704189600 + 3600 * at for at in range(ROWS)], "it has dates, times or ids, such as 1704189600"),
         ([""] * ROWS, "it is empty"),
