@@ -300,7 +300,8 @@ class Learner:
         # All batches have the same shape, so that TensorFlow traces the function only once.
         batches = (np.asarray(seen(rows), np.float32) for rows in _pad_to_whole_batches(len(x), size).reshape(-1, size))
         with _disable_fusion():
-            return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
+            answers = np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
+        return np.maximum(answers, 0) if self.spec.non_negative else answers
 
     def compute_label_mask(self, x: Array) -> Array | None:
         """Return which labels are not padding, or None if the model masks nothing."""

@@ -25,8 +25,7 @@ from edgetrain.contracts import TrainedModel, TrainingDefaults
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.compiler.building import chosen_model
-from edgetrain.tasks.kinds import METRICS_OF_MEANS
-from edgetrain.tasks.mostly_zero import are_mostly_zero, count_zeros, leaves_score_to_data
+from edgetrain.tasks.label_signs import count_signs, describe_signs, fit_to_signs
 from training_jobs.channels import Channel, pad_objects, read_base, read_channel, read_task
 from training_jobs.fitting import fit
 from training_jobs.folders import TEST, TRAIN, VALIDATION, JobFolders
@@ -133,8 +132,7 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
     if task.kind != "detection":
         if channels[TRAIN].sample_weight is not None:
             task = task.changed(weighted=True)
-        if leaves_score_to_data(task) and are_mostly_zero(task, count_zeros(channels[TRAIN].y)):
-            task = task.changed(metrics=METRICS_OF_MEANS)
+        task = fit_to_signs(task, describe_signs(task, count_signs(channels[TRAIN].y)))[0]
         return task, channels
     # The model's labels have one shape, so every channel is padded to the most objects that any image has.
     # A detector's `y` is [images, objects, 6].

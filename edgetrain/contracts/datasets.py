@@ -32,6 +32,8 @@ CLIENT_FOLDS: Final = "client_folds"
 FORECASTS: Final = "forecasts"
 #: The key in `source` which says that most of a regression's training labels are 0.
 MOSTLY_ZERO: Final = "mostly_zero"
+#: The key in `source` which says that some of them are negative.
+HAS_NEGATIVE_LABELS: Final = "negative_labels"
 #: The key in `source` which says that the user has chosen a test set whose sources also train.
 TESTS_KNOWN_SOURCES: Final = "tests_known_sources"
 #: The key in `source` which says that many rows have the same inputs as readings from other times, and are not copies.

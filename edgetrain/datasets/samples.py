@@ -1,4 +1,4 @@
-"""Choose and explain the classes of a task that is generated from a sample, for any kind of input.
+"""Choose and explain the labels of a task that is generated from a sample, for any kind of input.
 
 A *sample* is a little data that shows the form of the owners' files, when the real data stay at sites or on devices. It
 may lack some classes, so the user can name all of them with `--classes` (ADR 81).
@@ -6,8 +6,10 @@ may lack some classes, so the user can name all of them with `--classes` (ADR 81
 `given` has the classes of `--classes`, and is empty without that option.
 """
 
+import math
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from edgetrain import limits
@@ -17,9 +19,14 @@ from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.survey import Spread
 
 #: A sample is read as the data of one client with this name.
 OWNER: Final = "sample"
+#: Labels have a long tail if there are enough of them, and their deviation exceeds this share of their mean.
+#: That of a wave which touches 0 is 0.71.
+MIN_TAIL_LABELS: Final = 20
+MIN_TAIL_VARIATION: Final = 0.75
 
 
 def choose_min_group(origin: TaskOrigin) -> int:
@@ -101,3 +108,14 @@ def list_class_files(folder: Folder, wanted: ClassFiles) -> tuple[tuple[str, ...
     # Labels that differ only in their spelling, such as in letter case, are one class.
     classes = choose_classes(merge_spellings(file.label for file in layout.files), given)
     return classes, layout.files, [explain_classes(classes, given), *layout.remarks.sentences()]
+
+
+def distrust_lowest_label(numbers: Spread) -> Spread:
+    """Return the statistics of a sample's labels, with a lowest one only if the sample shows that they end at 0.
+
+    Temperatures from one summer are positive, too. But labels that crowd near 0 and have a long tail, as amounts and
+    counts do, would include negative ones if they could.
+    """
+    mean, deviation = numbers.scale
+    has_tail = numbers.count >= MIN_TAIL_LABELS and not numbers.is_constant and deviation > MIN_TAIL_VARIATION * mean
+    return numbers if has_tail or numbers.is_mostly_zero else replace(numbers, low=-math.inf)

@@ -24,6 +24,9 @@ CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the secon
 #: A regression's last layer, which turns standardised outputs into the labels' unit (see `format_label_scale`).
 LABEL_RESCALING: Final = "layers.Rescaling(label_scale.deviation, label_scale.mean),"
 NON_NEGATIVE: Final = "non_negative = True  # the model answers 0 in place of a negative number"
+REWARDS_MEAN: Final = (
+    "# If most labels are 0, always answering 0 wins by the absolute error. The squared error rewards the mean."
+)
 KNOWN_COLUMNS: Final = "known_columns"
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
 #: How a linear layer on features of a fixed length is trained (ADR 52). The caller fills it in with `format`:
@@ -67,14 +70,11 @@ def format_label_scale(numbers: Spread) -> str:
 
 
 def format_number_settings(numbers: Spread) -> str:
-    """Return the source lines that a regression needs if its labels are mostly zero; "" for any other."""
-    if not numbers.is_mostly_zero:
-        return ""
-    lines = [
-        "# If most labels are 0, always answering 0 wins by the absolute error. The squared error rewards the mean.",
-        format_assignment("metrics", [*map(quote_text, METRICS_OF_MEANS)], "()"),
-    ]
-    if numbers.low >= 0:
+    """Return the source lines that a regression needs if its labels are mostly zero, or never negative."""
+    lines = []
+    if numbers.is_mostly_zero:
+        lines += [REWARDS_MEAN, format_assignment("metrics", [*map(quote_text, METRICS_OF_MEANS)], "()")]
+    if numbers.is_non_negative:
         lines.append(NON_NEGATIVE)
     return "".join(f"{line}\n" for line in lines)
 

@@ -25,6 +25,7 @@ from edgetrain.datasets.samples import (
     check_whole_labels,
     choose_classes,
     choose_min_group,
+    distrust_lowest_label,
     explain_classes,
     refuse_small_sample,
 )
@@ -151,7 +152,7 @@ def _write_source(x: Array, y: Array, classes: tuple[str, ...], request: TaskReq
     if classes:
         settings += f"{CLASS_METRICS}\n"
     else:
-        numbers = _measure_spread(y, request)
+        numbers = distrust_lowest_label(_measure_spread(y, request))
         settings += format_number_settings(numbers) + format_label_scale(numbers)
         imports.append("LabelScale")
         # The last layer converts the network's standardised output to the labels' unit.

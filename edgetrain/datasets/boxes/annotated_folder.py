@@ -46,12 +46,12 @@ from edgetrain.limits import DETECTION_SIDE
 
 #: The number of images whose headers are handed to the threads at a time.
 AT_ONCE: Final = 256
-#: The most images that `_find_frame` looks at.
-SAMPLE: Final = 100
 #: Headers that are remembered, because an import goes through its images several times, and a device after each change.
 MAX_HEADERS: Final = 500_000
 #: A box that extends beyond the recorded size by more than this fraction shows a `MIXED` frame (see `_find_frame`).
 BEYOND: Final = 0.02
+#: This share of the turned images has to have such a box, so that one wrong box does not decide for thousands.
+MIN_BEYOND_SHARE: Final = 0.01
 
 OTHER_SHAPE: Final = "Skipped images whose shape differs from the annotation file"
 SCALED: Final = f"Scaled large images to {DETECTION_SIDE:,} pixels"
@@ -249,24 +249,22 @@ class AnnotatedFolder(ImageCollection):
     def _find_frame(self) -> tuple[bool, Frame]:
         """Return whether Label Studio wrote the annotations, and the `Frame` to which their sizes and boxes refer.
 
-        A sample of the images decides. If their sizes are from before the rotation, but boxes reach beyond these sizes,
-        the boxes must be from after it.
+        If the images' sizes are from before the rotation, but boxes reach beyond these sizes, the boxes must be from
+        after it.
         """
-        turned = False
-        beyond = False
-        # The step is rounded up, so that at most `SAMPLE` images are read.
-        for place in range(0, len(self._images), -(-len(self._images) // SAMPLE)):
-            image = self._images[place]
-            header = self._header(self._images[place])
+        turned = 0
+        beyond = 0
+        for place, (image, header) in enumerate(zip(self._images, self._read_headers(), strict=True)):
             if isinstance(header, Header) and is_size_before_turn((image.width, image.height), header):
                 boxes = self._get_annotations(place)["box"]
-                turned = True
+                turned += 1
                 ends = (boxes[:, :2] + boxes[:, 2:]) / (image.width, image.height)
-                beyond = beyond or bool((ends > 1 + BEYOND).any())
+                beyond += bool((ends > 1 + BEYOND).any())
         if not turned:
             return False, Frame.UPRIGHT
         from_label_studio = self._is_from_label_studio()
-        return from_label_studio, Frame.MIXED if from_label_studio or beyond else Frame.STORED
+        is_mixed = from_label_studio or beyond >= MIN_BEYOND_SHARE * turned
+        return from_label_studio, Frame.MIXED if is_mixed else Frame.STORED
 
     def _get_annotations(self, place: int) -> Annotations:
         return self._annotations[self._ends[place] : self._ends[place + 1]]

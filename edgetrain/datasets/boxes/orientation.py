@@ -2,7 +2,7 @@
 
 A camera may store a photograph on its side, with an EXIF tag that says how to turn it. Models get the upright image.
 Labelling programs differ in which of the two they measure, and do not say so. `AnnotatedFolder` (`annotated_folder.py`)
-therefore guesses the `Frame` of a data set from a sample of its images, and then calls `upright_boxes` for each image.
+therefore guesses the `Frame` of a data set from all its images, and then calls `upright_boxes` for each image.
 
 An image has three sizes here: the *stored* one, which is in its file's `Header`; the *upright* one after the turn; and
 the *recorded* one, which the annotations state.

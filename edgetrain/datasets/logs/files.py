@@ -70,9 +70,9 @@ class Logs(Tables):
         self._last_log: Log | None = None
         self.sensors = sensors
         self.label_reason = label_reason
-        #: For a new task: the columns that name the series of a long table, and how many of these a client has.
+        #: For a new task: the columns that name the series of a long table, and a client's mean number of them.
         self.series_columns: tuple[str, ...] = ()
-        self.series_per_client = 1
+        self.series_per_client = 1.0
         #: Whether the data have their own test set.
         self.has_test = any(log.is_test for log in self._logs)
 

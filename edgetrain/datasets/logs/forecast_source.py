@@ -29,10 +29,12 @@ from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.sources import name_sources
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.logs.forecasts import Series, cut_examples, join_series, split_by_time
+from edgetrain.datasets.logs.series_survey import Changes, works_on_days_off
 from edgetrain.datasets.logs.window_source import WITHOUT_WINDOW, LogSource, WindowBatch
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.dips import DIPS
+from edgetrain.inputs.logs.forecast_dates import DAYS_OFF
 from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
@@ -171,6 +173,7 @@ class ForecastSource(LogSource):
             places = Places()
             for client, person, part, log in self._split_series(owner, table):
                 parser = RowParser(self._settings, counts, self._rate, self._time_column)
+                days_off_before = counts[DAYS_OFF]
                 # `rows` are the positions of the usable rows in the order of time, and `seconds` are their times.
                 seconds, rows = parser.order_whole(log)
                 places.add_series(parser.places, part)
@@ -179,6 +182,8 @@ class ForecastSource(LogSource):
                     values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
                     series = Series(parser.convert_to_utc(seconds), values)
                     name = table.name if client == owner else client
+                    where = ", ".join(filter(None, [log.where, client if client != owner else "", part]))
+                    self._check_series(where, values[:, 0], counts[DAYS_OFF] - days_off_before)
                     # `places` collects the irregular rows of the whole table for the remarks, and this those of one
                     # series.
                     series_places = Places()
@@ -199,6 +204,32 @@ class ForecastSource(LogSource):
                     )
             self._add_remarks(table, counts, places, first_files, remarks)
         return logs
+
+    def _check_series(self, where: str, readings: Array, on_days_off: int) -> None:
+        """Refuse a series that contradicts what a generated task has taken from other series.
+
+        Its rows that do not fit would be left out of the test, too, so no score would show the harm.
+
+        Args:
+            where: What the message calls the series.
+            readings: Its readings to forecast, in the order of time.
+            on_days_off: The number of its further readings, which are not on working days.
+        """
+        settings = self._settings
+        origin = self._task.task_origin
+        if origin is None or origin.kind != "clients":  # the settings are the user's choice
+            return
+        if settings.is_total and Changes.from_readings(readings).contradict_total(settings.length):
+            raise DataFileInvalid(
+                f"{where}: {settings.channels[0]} often falls, but the task was generated from running totals: "
+                "remove is_total from the task's file, or leave out this series"
+            )
+        if settings.working_days and works_on_days_off(settings.calendar, len(readings), on_days_off):
+            raise DataFileInvalid(
+                f"{where} has {on_days_off:,} readings on other days than {', '.join(settings.working_days)}: add "
+                "their weekdays to working_days in the task's file, or leave out these rows. If their times were "
+                "converted to another zone, write them as in the other logs"
+            )
 
     def _choose_sides(
         self,

@@ -46,7 +46,7 @@ from edgetrain.datasets.logs.survey import (
     check_first_series,
     describe_given_clock,
     find_slow_channels,
-    read_first_logs,
+    read_logs,
     survey_clock,
     survey_series_clock,
 )
@@ -119,8 +119,8 @@ def propose_task(request: TaskRequest) -> Proposal:
         check_first_series(logs, settings)
         if public is None:
             settings = settings.model_copy(update={"is_total": survey_total(logs, settings)})
-            settings = settings.model_copy(update={"zones": survey_zones(logs, settings)})
-    elif logs is not None and public is None:
+            settings = settings.model_copy(update={"zones": survey_zones(logs, clock, settings)})
+    elif logs is not None and public is None and any(one.gaps for one in channels):
         settings = settings.model_copy(update={"slow_channels": find_slow_channels(logs, settings)})
     # Last, the explanations and the file. The survey took the label column as given, although `open_new_logs` chose it.
     if logs is not None and options.label_column is None:
@@ -186,7 +186,8 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
     # casts below are safe, because `_check_options` has required `--rate` for a task that measures nothing.
     seconds = {name: parse_length(value, name).seconds for name, value in given.items() if value is not None}
     if logs is not None and options.ahead is not None:
-        clock = survey_series_clock(logs, rate, options.time_column, counts_rows=not any(seconds.values()))
+        counts_rows = not any(seconds.values())
+        clock = survey_series_clock(logs, rate, options.time_column, horizon=seconds["ahead"], counts_rows=counts_rows)
     elif logs is not None and not (is_public and options.time_column):
         clock = survey_clock(logs, seconds["window"], rate, options.time_column)
     elif logs is not None and options.time_column:
@@ -247,7 +248,7 @@ def _hide_clock(logs: Logs, clock: Clock, *, is_forecast: bool) -> Logs:
     options = logs.options
     if options.sources is None and not is_forecast:
         taken = [*ignored, *options.kept, *filter(None, [options.label_column, options.client_column])]
-        ignored += [name for log in islice(read_first_logs(logs), 1) for name in list_id_columns(log, taken)]
+        ignored += [name for log in islice(read_logs(logs), 1) for name in list_id_columns(log, taken)]
     hidden = copy(logs)
     hidden.options = replace(logs.options, ignored=tuple(ignored))
     return hidden

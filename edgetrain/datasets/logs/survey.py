@@ -1,9 +1,9 @@
 """Measure the clock of the logs from which a task is generated, and find their slow channels.
 
-A task cuts all logs at one rate, so the first few logs have to show it. `clock_finder.py` finds the column with the
-times. This module measures how far they advance from row to row, and guesses their unit if they are plain numbers. Real
-clocks have jitter, rounded times and gaps, so the rate is that of the usual steps, and not the number of rows divided
-by the duration.
+A task cuts all logs at one rate, so all of them are measured, and their order decides nothing. `clock_finder.py` finds
+the column with the times. This module measures how far they advance from row to row, and guesses their unit if they are
+plain numbers. Real clocks have jitter, rounded times and gaps, so the rate is that of the usual steps, and not the
+number of rows divided by the duration.
 
 A *step* is the time from one row to the next, and the *period* is the usual step. A *slow channel* has readings too
 seldom to be interpolated, as a heart rate may have in the log of an accelerometer.
@@ -19,7 +19,7 @@ spells an option as the user would type it, on the command line or in Python.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import islice
 from statistics import median_low
@@ -49,12 +49,12 @@ from edgetrain.inputs.logs.times import (
     measure_steps,
 )
 from edgetrain.inputs.logs.units import find_named_unit
+from edgetrain.inputs.logs.zones import list_zones
 from edgetrain.inputs.tables.clocks import UNIX_TIMES
 from edgetrain.inputs.tables.dates import day_orders
 from edgetrain.inputs.tables.table import Table
 
-#: The logs whose rates are measured, and the rows in which the fastest sensor is searched.
-MAX_LOGS: Final = 5
+#: The rows of a log in which its fastest sensor is searched.
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
 MAX_MEASURED_ROWS: Final = 2_000_000
@@ -64,6 +64,8 @@ MAX_ORDER_ROWS: Final = 1000
 MAX_STRAY_SHARE: Final = 0.05
 #: A slow channel's reading stays valid for this many of its usual steps.
 VALID_STEPS: Final = 3
+#: With this many long steps, one log shows that a channel is slow. Fewer may be those of a broken sensor.
+MIN_SLOW_STEPS: Final = 8
 #: A step of this many times the usual one is a gap.
 LONG_STEP: Final = 5
 #: A clock is regular if this share of its steps are within this fraction of the usual one.
@@ -102,10 +104,12 @@ class Clock:
     #: A lower rate that a forecast's log keeps for much of its time,
     #: as when only hourly values of its older rows are kept.
     archive_rate: float | None = None
+    #: The time zones of a forecast's dates.
+    zones: frozenset[str] = frozenset()
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
-    """Return the clock of labelled logs, as measured in the first ones.
+    """Return the clock of labelled logs.
 
     Args:
         tables: The logs.
@@ -117,25 +121,38 @@ def survey_clock(tables: Logs, window: float, rate: float | None, column: str | 
         DataFileInvalid: the logs do not show their clock; the message names the options that do.
     """
     taken = _list_taken_columns(tables)
-    clocks = []
-    for whole in islice(_read_logs(tables), MAX_LOGS):
-        # Of several sensors, the one with the most rows sets the rate.
-        by_sensor = tables.sensors.group_rows(whole).values()
-        log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
-        if (found := _choose_clock(log, column, taken, rate, is_needed=window > 0)) is None:
-            # Without a clock the rows are counted, by default as one in a second.
-            return Clock(None, rate or 1)
-        clocks.append(_measure_clock(_select_readings(log, [*found.names, *taken]), found, window, rate))
-    return _combine_clocks(clocks, rate)
+
+    def split(table: Table) -> Iterator[Table]:
+        for log in _split_table(tables, table, limits.MIN_WINDOW_SAMPLES):
+            # Of several sensors, the one with the most rows sets the rate.
+            by_sensor = tables.sensors.group_rows(log).values()
+            yield log.rows(max(by_sensor, key=len)) if by_sensor else log
+
+    def choose(log: Table) -> ClockColumns | None:
+        return _choose_clock(log, column, taken, rate, is_needed=window > 0)
+
+    def measure(log: Table, found: ClockColumns) -> Clock:
+        return _measure_clock(_select_readings(log, [*found.names, *taken]), found, window, rate)
+
+    if (measured := _measure_logs(tables, split, choose, measure)) is None:
+        # Without a clock the rows are counted, by default as one in a second.
+        return Clock(None, rate or 1)
+    if not measured:
+        raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
+    clocks = [clock for clock, _ in measured]
+    return _combine_clocks(clocks, clocks, rate)
 
 
-def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *, counts_rows: bool) -> Clock:
+def survey_series_clock(
+    tables: Logs, rate: float | None, column: str | None, *, horizon: float, counts_rows: bool
+) -> Clock:
     """Return the clock of a forecast's logs, measured only at the rows that have a reading to forecast.
 
     Args:
         tables: The logs. Their label column is the one that is forecast.
         rate: The value of `--rate`, which replaces the measured rate.
         column: The value of `--time-column`.
+        horizon: The seconds of `--ahead`, or 0 if it is given in rows.
         counts_rows: Whether the user gives the window and the horizon in rows, so that times need no unit.
 
     Raises:
@@ -143,13 +160,16 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
     """
     label = tables.options.label_column or ""
     taken = _list_taken_columns(tables)
-    clocks = []
-    for whole in islice(_read_logs(tables, fewest=2), MAX_LOGS):
-        log = whole.rows(~whole.numbers(whole.place(label, "the column to forecast")).gaps)
-        if len(log) <= 1:
-            continue
-        if (found := _choose_clock(log, column, taken, rate, is_needed=not counts_rows)) is None:
-            return Clock(None, rate or 1)
+
+    def split(table: Table) -> Iterator[Table]:
+        gaps = table.numbers(table.place(label, "the column to forecast")).gaps
+        if not gaps.all():
+            yield from _split_table(tables, table.rows(~gaps) if gaps.any() else table, 2)
+
+    def choose(log: Table) -> ClockColumns | None:
+        return _choose_clock(log, column, taken, rate, is_needed=not counts_rows)
+
+    def measure(log: Table, found: ClockColumns) -> Clock:
         clock = _measure_clock(log, found, 0, rate, is_series=True)
         if column is None and not clock.is_dated:  # a time of day or a counter does not replace the dates
             refuse_unread_times(log, [*found.names, *taken], has_pace=True)
@@ -160,10 +180,56 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
                 f"{log.cell(0, found.places[0])}, which has no unit: expected {option('rate')}, such as 1/15min, "
                 f"or {option('ahead', '1row')}"
             )
-        clocks.append(clock)
-    if not clocks:
+        return clock
+
+    if (measured := _measure_logs(tables, split, choose, measure)) is None:
+        return Clock(None, rate or 1)
+    if not measured:
         raise DataFileInvalid(f"no log has two readings of {label}: expected numbers in the column to forecast")
-    return _combine_clocks(clocks, rate)
+    clocks = [clock for clock, _ in measured]
+    # A series that is too short for a window, or whose steps exceed the horizon, gives no example at any rate.
+    long = [clock for clock, rows in measured if rows >= limits.MIN_WINDOW_SAMPLES] or clocks
+    useful = [clock for clock in long if clock.is_irregular or clock.rate * horizon >= 1 - SERIES_TOLERANCES[0]]
+    return _combine_clocks(clocks, useful or long, rate)
+
+
+def _measure_logs(
+    tables: Logs,
+    split: Callable[[Table], Iterator[Table]],
+    choose: Callable[[Table], ClockColumns | None],
+    measure: Callable[[Table, ClockColumns], Clock],
+) -> list[tuple[Clock, int]] | None:
+    """Return the clock and the number of rows of each log that can be measured, or None if a table has no clock.
+
+    `split` divides a table into its logs. These share their columns, so `choose` gets only the longest of them.
+
+    Raises:
+        DataFileInvalid: half of the rows or more are in logs that cannot be measured. If fewer are, the import refuses
+            or skips these logs, and names them.
+    """
+    measured = []
+    first_error = None
+    rows = 0
+    for _, table in tables.read(tables.options.reading, Remarks()):
+        if (longest := max(split(table), key=len, default=None)) is None:
+            continue
+        try:
+            found = choose(longest.rows(slice(MAX_MEASURED_ROWS)))
+        except DataFileInvalid as error:
+            first_error = first_error or error
+            rows += len(table)
+            continue
+        if found is None:
+            return None
+        for log in split(table):
+            rows += len(log)
+            try:
+                measured.append((measure(log.rows(slice(MAX_MEASURED_ROWS)), found), len(log)))
+            except DataFileInvalid as error:
+                first_error = first_error or error
+    if first_error is not None and 2 * sum(count for _, count in measured) <= rows:
+        raise first_error
+    return measured
 
 
 def describe_given_clock(logs: Logs, rate: float, column: str) -> Clock:
@@ -171,7 +237,7 @@ def describe_given_clock(logs: Logs, rate: float, column: str) -> Clock:
 
     Only the form of its times is taken from the first log, and nothing is measured.
     """
-    for log in islice(_read_logs(logs), 1):
+    for log in islice(read_logs(logs), 1):
         if (found := find_log_clock(log, given=column)) is not None:
             return Clock(column, rate, is_dated=True, parts=found.names, has_short_dates=found.has_short_dates)
     return Clock(column, rate, is_dated=True)
@@ -205,17 +271,25 @@ def _choose_clock(
     return None
 
 
-def _combine_clocks(clocks: list[Clock], rate: float | None) -> Clock:
-    """Return the first clock, with the user's rate or else the median one."""
-    if not clocks:
-        raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
-    has_short_dates = any(clock.has_short_dates for clock in clocks)
-    return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks), has_short_dates=has_short_dates)
+def _combine_clocks(clocks: list[Clock], deciding: list[Clock], rate: float | None) -> Clock:
+    """Return the one of the `deciding` clocks that has the median rate, with what any clock shows about the dates.
 
-
-def read_first_logs(logs: Logs) -> Iterator[Table]:
-    """Return the logs that a survey reads."""
-    return islice(_read_logs(logs), MAX_LOGS)
+    The user's `rate` replaces the measured one.
+    """
+    # The other fields break ties, so that the order of the logs does not.
+    ordered = sorted(
+        deciding,
+        key=lambda one: (one.rate, one.is_irregular, one.archive_rate or 0, one.is_dated, one.column, one.unit or ""),
+    )
+    median = ordered[(len(ordered) - 1) // 2]
+    orders = [clock.day_first for clock in clocks if clock.day_first is not None]
+    return replace(
+        median,
+        rate=rate or median.rate,
+        day_first=median_low(orders) if orders else None,
+        has_short_dates=any(clock.has_short_dates for clock in clocks),
+        zones=frozenset(zone for clock in clocks for zone in clock.zones),
+    )
 
 
 def check_first_series(logs: Logs, settings: Windows) -> None:
@@ -223,17 +297,22 @@ def check_first_series(logs: Logs, settings: Windows) -> None:
 
     The import would refuse it too, but only after the user has waited for the model to be built.
     """
-    for log in islice(_read_logs(logs), 1):
+    for log in islice(read_logs(logs), 1):
         RowParser(settings, Counter()).order_whole(log)
 
 
 def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
-    """Return the channels of the first logs that are too slow to be interpolated.
+    """Return the channels that are too slow to be interpolated, in any of the logs.
 
     Each comes with the seconds for which one of its readings stays valid.
     """
-    steps = defaultdict[str, list[float]](list)
-    for log in islice(_read_logs(logs), MAX_LOGS):
+    # Steps of up to `max_gap` samples are filled. A channel whose steps come within one sample of that is slow.
+    longest = (settings.max_gap - 1) / settings.rate
+    slow_steps = defaultdict[str, list[float]](list)
+    certain = set[str]()
+    count = 0
+    for log in read_logs(logs):
+        count += 1
         gaps = {name: log.numbers(log.place(name, "the columns of the first table")).gaps for name in settings.channels}
         # Only a channel that is empty in most rows can be slow.
         if not (sparse := [name for name in gaps if gaps[name].mean() > 1 / 2]):
@@ -241,14 +320,14 @@ def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
         # `rows` are the positions of the usable rows in the order of time, and `seconds` their times.
         seconds, rows = RowParser(settings, Counter()).order_whole(log)
         for name in sparse:
-            channel_steps = measure_steps(seconds[~gaps[name][rows]])
-            if len(channel_steps):
-                # A high quantile, and not the median, so that most of the channel's steps are at most this long.
-                steps[name].append(float(np.quantile(channel_steps, REGULAR)))
-    usual = {name: median_low(by_log) for name, by_log in steps.items()}
-    # Steps of up to `max_gap` samples are filled. A channel whose steps come within one sample of that is slow.
-    longest = (settings.max_gap - 1) / settings.rate
-    return {name: float(f"{VALID_STEPS * step:.3g}") for name, step in usual.items() if step > longest}
+            steps = measure_steps(seconds[~gaps[name][rows]])
+            # A high quantile, and not the median, so that most of the channel's steps are at most this long.
+            if len(steps) and (step := float(np.quantile(steps, REGULAR))) > longest:
+                slow_steps[name].append(step)
+                if len(steps) >= MIN_SLOW_STEPS:
+                    certain.add(name)
+    slow = [name for name in settings.channels if name in certain or 2 * len(slow_steps[name]) >= max(count, 1)]
+    return {name: float(f"{VALID_STEPS * median_low(slow_steps[name]):.3g}") for name in slow}
 
 
 def measure_period(times: Array) -> float:
@@ -303,14 +382,23 @@ def _find_archive_rate(seconds: Array, period: float) -> float | None:
     return _round_rate(1 / float(near.mean())) if near.sum() > MIN_ARCHIVE_SHARE * np.abs(steps).sum() else None
 
 
-def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
-    """Yield each series of each client that has at least `fewest` rows, cut to the rows that are measured."""
-    for _, table in tables.read(tables.options.reading, Remarks()):
-        # The first result is the position of the column of clients, or None.
-        place = tables.places(table)[0]
-        logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
-        series = (one_series for log in logs for _, one_series in split_series(log, tables.series_columns))
-        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in series if len(log) >= fewest)
+def read_logs(logs: Logs, min_rows: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
+    """Yield each series of each client that has at least `min_rows` rows. One table is in memory at a time."""
+    for _, table in logs.read(logs.options.reading, Remarks()):
+        yield from _split_table(logs, table, min_rows)
+
+
+def _split_table(logs: Logs, table: Table, min_rows: int) -> Iterator[Table]:
+    """Yield those series of one of the `logs`' tables that have at least `min_rows` rows."""
+    by_client: Iterable[Table] = [table]
+    # The first result is the position of the column of clients, or None.
+    if (place := logs.places(table)[0]) is not None:
+        # An import skips the rows without a client, too.
+        gaps = table.numbers(place).gaps
+        by_client = table.split([rows for _, rows in group_rows(table, place) if not gaps[rows[0]]])
+    columns = [name for name in logs.series_columns if name != logs.options.client_column]
+    for log in by_client:
+        yield from (series for _, series in split_series(log, columns) if len(series) >= min_rows)
 
 
 def _select_readings(log: Table, taken: Collection[str]) -> Table:
@@ -383,7 +471,9 @@ def _measure_clock(
             if not is_series:
                 return clock
             archive_rate = _find_archive_rate(times * SECONDS[unit or "s"], period)
-            return replace(clock, is_irregular=_find_usual_period(times) is None, archive_rate=archive_rate)
+            zones = frozenset(list_zones(log, place) if is_dated else ())
+            is_irregular = _find_usual_period(times) is None
+            return replace(clock, is_irregular=is_irregular, archive_rate=archive_rate, zones=zones)
     first_cell = written.cell(0, place) if len(found.places) == 1 else log.cell(0, place)
     raise DataFileInvalid(
         f"{first_cell}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "

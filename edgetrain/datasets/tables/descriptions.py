@@ -504,5 +504,14 @@ def _spread(column: ColumnDescription) -> Spread:
     spread = Spread(column.numbers, column.mean or 0.0, column.numbers * (column.deviation or 0.0) ** 2)
     if column.zeros:
         spread.zero_share = column.zeros / column.numbers
-        spread.low = -math.inf if any(column.bins[: column.edges.index(0) + 1]) else 0.0
+    spread.low = _bound_lowest(column)
     return spread
+
+
+def _bound_lowest(column: ColumnDescription) -> float:
+    """Return a number that the column's lowest one is not below, as far as its histogram or frequent codes show."""
+    if column.kind == "codes":
+        return min(map(float, column.words), default=-math.inf)
+    # The first bin has the numbers below the first edge.
+    starts = (-math.inf, *column.edges)
+    return next((start for start, count in zip(starts, column.bins, strict=False) if count), -math.inf)

@@ -67,6 +67,10 @@ class People:
         """The words for too few people, with the column by which they are counted."""
         return f"fewer than {self.min_group} people" + (f" (by {self.column})" if self.column else "")
 
+    def has_missed(self, ids: str | None) -> bool:
+        """Return whether rows were counted, although the column of `ids` may name people."""
+        return self.min_group > 1 and self.column is None and ids is not None and judge_name(ids) != Naming.THING
+
     def identify(self, table: Table) -> Persons:
         """Return the person of each row of a further table. The first table decides which column names them."""
         if not self.has_begun:

@@ -19,6 +19,7 @@ from edgetrain.datasets.samples import (
     check_whole_labels,
     choose_classes,
     choose_min_group,
+    distrust_lowest_label,
     explain_classes,
     refuse_small_sample,
 )
@@ -91,12 +92,16 @@ def survey_sample(
         classes = choose_classes(survey.classes, named_classes)
         survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
-        numbers = replace(bounds.spread(), zero_share=survey.numbers.zero_share)
+        low = min(bounds.low, survey.numbers.low)
+        numbers = replace(bounds.spread(), low=low, zero_share=survey.numbers.zero_share)
         survey = replace(survey, numbers=numbers)
     # If the sample's labels are all equal, they get an assumed deviation. `squares` is the sum of squared differences
     # from the mean, so with a count of 1 it is the variance.
     elif (numbers := survey.numbers).is_constant:
         survey = replace(survey, numbers=replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2))
+    # A forecast's bound gives way for a window with a negative reading, so it may rest on a sample.
+    if not (survey.classes or bounds or is_forecast):
+        survey = replace(survey, numbers=distrust_lowest_label(survey.numbers))
     known = {*map(plain, (survey.label, *survey.columns.names))}
     if unused := [column.name for name, column in declared.items() if name not in known]:
         raise UsageError(

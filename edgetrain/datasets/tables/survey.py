@@ -134,6 +134,7 @@ def survey_tables(
     is_sample: bool = False,
     min_group: int = limits.MIN_GROUP,
     example_rows: int = 1,
+    id_column: str | None = None,
 ) -> TableSurvey:
     """Read all tables, and return what a task for them must define.
 
@@ -146,6 +147,7 @@ def survey_tables(
         is_sample: whether the tables are only a sample, which may show a single class.
         min_group: the fewest people whose value the task may have.
         example_rows: the consecutive rows that make one example, as in a log's window.
+        id_column: the column of ids by which people are counted. By default, it is searched.
 
     Raises:
         DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
@@ -211,7 +213,7 @@ def survey_tables(
             ids.add(table, "" if options.clients else client, client_place)
             if not people.has_begun:
                 free = [one.name for one in surveys if not (one.is_kept or one.is_text)]
-                people.column = ids.find(labels.name, options.ignored, free)
+                people.column = id_column or ids.find(labels.name, options.ignored, free)
         persons = people.identify(table)
         label_people.add(table, label_place, persons)
         if not has_trees:
@@ -254,6 +256,17 @@ def survey_tables(
     if ids is not None:
         free = [one.name for one in surveys if not (one.is_kept or one.name in described)]
         source_column = _leave_out_ids(ids, labels.name, proposals, free, options.ignored)
+        # The first table was too small to show the ids, so its guess has counted each row as a person.
+        if id_column is None and people.has_missed(source_column):
+            return survey_tables(
+                tables,
+                learned,
+                has_trees=has_trees,
+                declared=declared,
+                is_sample=is_sample,
+                min_group=min_group,
+                id_column=source_column,
+            )
     # A column of dates can be an input without its year, which is dropped if it only rises.
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
     if is_forecast:

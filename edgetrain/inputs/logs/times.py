@@ -54,7 +54,11 @@ class Notation:
     @classmethod
     def detect(cls, table: Table, place: int) -> Self | None:
         """Return the notation of a column's first value; None if that is no time, or if there is none."""
-        cell = next((cell for cell in table.columns[place] if not is_gap(cell, table.missing)), None)
+        return cls.from_cell(next((cell for cell in table.columns[place] if not is_gap(cell, table.missing)), None))
+
+    @classmethod
+    def from_cell(cls, cell: Cell) -> Self | None:
+        """Return the notation of one cell, or None if it is not a time."""
         if is_number(cell):
             return cls()
         if MINUTES.fullmatch(read_cell_text(cell)):

@@ -13,6 +13,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import DAY, SECONDS
 from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import is_gap
 from edgetrain.inputs.tables.dates import LOCAL, parse_zone
 from edgetrain.inputs.tables.table import Table
 
@@ -32,7 +33,7 @@ def name_zone(notation: Notation) -> str:
 def list_zones(log: Table, place: int) -> set[str]:
     """Return the zones of a column of dates, from rows that are spread over the log."""
     rows = np.unique(np.linspace(0, len(log) - 1, SAMPLED_ROWS).astype(np.intp))
-    notations = (Notation.detect(log.rows(slice(row, row + 1)), place) for row in rows.tolist())
+    notations = (Notation.from_cell(cell) for cell in log.columns[place][rows] if not is_gap(cell, log.missing))
     return {name_zone(notation) for notation in notations if notation is not None}
 
 

@@ -200,6 +200,11 @@ class Spread:
         return bool(self.zero_share > 1 / 2)
 
     @property
+    def is_non_negative(self) -> bool:
+        """Return whether the lowest number is known, and is 0 or more."""
+        return bool(0 <= self.low < math.inf)
+
+    @property
     def is_constant(self) -> bool:
         """Return whether the numbers differ by no more than rounding."""
         return self.squares / self.count <= ROUNDING * self.mean**2

@@ -29,7 +29,6 @@ from edgetrain.contracts.datasets import (
     CLIENT_FOLDS,
     EQUAL_BY_CHANCE,
     FORECASTS,
-    MOSTLY_ZERO,
     RECURRING_INPUTS,
     TESTS_KNOWN_SOURCES,
 )
@@ -75,7 +74,7 @@ from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
 from edgetrain.storage.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import Keys
-from edgetrain.tasks.mostly_zero import are_mostly_zero, count_zeros
+from edgetrain.tasks.label_signs import count_signs, describe_signs
 
 #: Parallel uploads; the same number of parts may wait in the queue.
 UPLOADS: Final = 8
@@ -102,8 +101,8 @@ class _Import:
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
     labels: dict[str, Counts] = field(default_factory=dict)
-    #: Client -> `count_zeros` of its training labels.
-    zeros: dict[str, Counts] = field(default_factory=dict)
+    #: Client -> `count_signs` of its training labels.
+    signs: dict[str, Counts] = field(default_factory=dict)
     #: `hash_examples` of each client's training examples; None for generated data, for forecasts, and for images,
     #: whose readers count copies.
     trained: list[Keys] | None = None
@@ -129,7 +128,7 @@ class _Import:
             self.trained.append(hash_examples(part.x, part.y))
         self.clients[part.client] = entry
         self.labels[part.client] = count_labels(part.y, self.encoding)
-        self.zeros[part.client] = count_zeros(part.y)
+        self.signs[part.client] = count_signs(part.y)
         return None
 
     def _hash_if_stored(self, key: str, part: ClientPart) -> str | None:
@@ -347,7 +346,7 @@ def _store_dataset(
             **({IMPORT_OPTIONS: list(source.import_options)} if source.import_options else {}),
             **({CLIENT_FOLDS: True} if source.has_client_folds else {}),
             **({FORECASTS: True} if is_forecast(task) else {}),
-            **({MOSTLY_ZERO: True} if are_mostly_zero(task, np.sum([*state.zeros.values()], axis=0)) else {}),
+            **describe_signs(task, np.sum([*state.signs.values()], axis=0)),
             **({RECURRING_INPUTS: True} if recurring_share >= MIN_CAVEAT_SHARE else {}),
             **({EQUAL_BY_CHANCE: chance} if chance else {}),
             **({TESTS_KNOWN_SOURCES: True} if new_sources.caveats else {}),

@@ -16,7 +16,6 @@ from edgetrain import keys
 from edgetrain.common.reporter import Counter
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec
-from edgetrain.contracts.datasets import MOSTLY_ZERO
 from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.datasets.boxes.images import MODEL
 from edgetrain.datasets.sources import ClientSource
@@ -38,8 +37,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost
-from edgetrain.tasks.kinds import METRICS_OF_MEANS
-from edgetrain.tasks.mostly_zero import leaves_score_to_data
+from edgetrain.tasks.label_signs import fit_to_signs
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.pretrained.detr.description import is_detr
 
@@ -122,9 +120,9 @@ def import_task(
                 )
             if split.import_options:  # files that were imported before are not read again
                 split.notes = split.notes or index.read_notes()
-    if MOSTLY_ZERO in index.source and leaves_score_to_data(task):
-        progress("Most labels are 0, so the first metric is the root mean squared error (`metrics` changes it).")
-        task = task.changed(metrics=METRICS_OF_MEANS)
+    task, changes = fit_to_signs(task, index.source)
+    if changes:
+        progress(" ".join(changes))
         built = load_or_build(task, built.model, progress=progress)
     # Add the names by which clients read tables. They may come from the data, so this has to follow their import.
     built = with_names(federation.models, task, built, index)

@@ -20,7 +20,7 @@ import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
-from edgetrain.contracts.datasets import EQUAL_BY_CHANCE, MOSTLY_ZERO
+from edgetrain.contracts.datasets import EQUAL_BY_CHANCE
 from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.overlap import (
@@ -43,7 +43,7 @@ from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_p
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.without_keras import own_examples
-from edgetrain.tasks.mostly_zero import are_mostly_zero, count_zeros
+from edgetrain.tasks.label_signs import count_signs, describe_signs
 from edgetrain.tasks.partition import Split, dirichlet, groups_of
 
 #: Names of the tensors for inputs and labels (`TaskSpec.x`, `TaskSpec.y`).
@@ -117,8 +117,7 @@ def store_split(
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y, examples.test_sample_weight)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
-    if are_mostly_zero(task, count_zeros(examples.y)):
-        source[MOSTLY_ZERO] = True
+    source |= describe_signs(task, count_signs(examples.y))
     if chance:
         source[EQUAL_BY_CHANCE] = chance
     encoding = derive_encoding(task)

@@ -14,7 +14,6 @@ from pathlib import Path
 from edgetrain import keys
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
-from edgetrain.contracts.datasets import MOSTLY_ZERO
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
@@ -27,8 +26,7 @@ from edgetrain.storage.base import ObjectStore, read_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.files.loading import file_of_task
-from edgetrain.tasks.kinds import METRICS_OF_MEANS
-from edgetrain.tasks.mostly_zero import leaves_score_to_data
+from edgetrain.tasks.label_signs import fit_to_signs
 
 
 def update_program(
@@ -130,13 +128,12 @@ def task_in_use(federation: Federation, task: Task) -> Task:
 def task_of_data(index: DataIndex | None, task: Task) -> Task:
     """Return the task as its imported data define it.
 
-    The data can give it their labels, a detector's shapes, weights of examples, and a regression's metrics.
+    The data can give it their labels, a detector's shapes, weights of examples, and a regression's metrics and bound.
     """
     if index is None:
         return task
     task = task.with_labels(index.labels) if index.labels else task
-    if MOSTLY_ZERO in index.source and leaves_score_to_data(task):
-        task = task.changed(metrics=METRICS_OF_MEANS)
+    task = fit_to_signs(task, index.source)[0]
     if index.encoding is None:
         return task
     # Labels with other ranks are those of another kind of task, and `check_belong` refuses them.

@@ -578,7 +578,7 @@ def test_a_property_of_each_site_and_small_whole_numbers_are_not_reported(tmp_pa
 
 @pytest.mark.parametrize(
     ("claims", "lowest", "lines"),
-    [(0.2, 0, {"metrics", "non_negative"}), (0.2, -500, {"metrics"}), (1, 0, set())],
+    [(0.2, 0, {"metrics", "non_negative"}), (0.2, -500, {"metrics"}), (1, 0, {"non_negative"}), (1, -500, set())],
 )
 def test_amounts_that_are_mostly_zero_get_a_score_that_rewards_the_mean(tmp_path, claims, lowest, lines):
     rng = np.random.default_rng(0)

@@ -72,10 +72,9 @@ def test_a_task_that_names_no_metrics_gets_them_from_its_labels(tmp_path, lines,
     assert simulate(policies(600, 0, level), rounds=3).verdict.assessment.metric == score
 
 
-def test_other_numbers_keep_the_absolute_error(tmp_path):
+def test_other_numbers_keep_the_absolute_error():
     result = simulate(policies(600, 0, level=2), learn="numbers", model="trees", rounds=3)
     assert result.verdict.assessment.metric == MAE
-    assert "non_negative" not in (tmp_path / "claims.py").read_text()
 
 
 def test_amounts_with_refunds_may_be_negative(tmp_path):
@@ -88,7 +87,8 @@ def test_amounts_with_refunds_may_be_negative(tmp_path):
 @pytest.mark.parametrize(("bounds", "may_be_zero"), [("0:5", True), ("1:5", False), ("-5:5", False)])
 def test_bounds_from_zero_may_be_those_of_counts(bounds, may_be_zero):
     source = source_from_bounds(DataOptions(label_column="claims", bounds=["age=18:90", f"claims={bounds}"]))
-    assert (RMSE in source) == ("non_negative = True" in source) == may_be_zero
+    assert (RMSE in source) == may_be_zero
+    assert ("non_negative = True" in source) == (not bounds.startswith("-"))
 
 
 @pytest.mark.parametrize("is_informed", [True, False])
