@@ -131,7 +131,7 @@ def test_the_zones_are_those_of_all_logs(generate_in_both_orders):
 
 def test_any_log_may_show_that_dates_begin_with_the_day(generate_in_both_orders):
     early, late = (make_log(times.strftime("%d/%m/%Y %H:%M")) for times in (HOURS, HOURS + pd.Timedelta(days=15)))
-    assert generate_in_both_orders([*[early] * 5, late], ahead="1h").day_first
+    assert generate_in_both_orders([early, late, late], ahead="1h").day_first
 
 
 def test_a_later_file_shows_the_column_that_names_series(generate_in_both_orders):

@@ -9,6 +9,7 @@ from edgetrain.datasets.samples import distrust_lowest_label
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.models.runtime.frozen import answers_of
+from edgetrain.tasks.files.model_file import GENERATED
 
 QUICK = {"clients": 3, "baselines": False, "processes": 1, "say": lambda _: None}
 BOUND = "non_negative = True"
@@ -42,7 +43,8 @@ def test_no_form_of_the_model_answers_below_zero(tmp_path, model):
     x = NEW.to_numpy(np.float32)
     folder = result.save("saved", "onnx")
     session = load_onnx_runtime().InferenceSession(folder / "model.onnx")
-    np.testing.assert_allclose(session.run(None, {session.get_inputs()[0].name: x})[0].ravel(), answers, atol=0.01)
+    inputs = {name: NEW[name].to_numpy(np.float32) for name in NEW}
+    np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=0.01)
     np.testing.assert_allclose(answers_of((folder / "model.tflite").read_bytes(), x).ravel(), answers, atol=0.01)
     if model is None:
         np.testing.assert_allclose(result.keras_model()(x)[:, 0], answers, atol=0.01)
@@ -63,7 +65,7 @@ def test_later_data_with_negative_labels_lift_only_a_generated_bound(tmp_path, i
     simulate(make_lots(600, 0), model="trees", rounds=2)
     lines = (tmp_path / "prices.py").read_text().splitlines()
     assert any(line.startswith(BOUND) for line in lines)
-    kept = [line for line in lines if is_generated or not line.startswith("task_origin")]
+    kept = [line for line in lines if is_generated or not ("task_origin" in line or GENERATED in line)]
     (tmp_path / "later.py").write_text("\n".join(kept))
     answer = np.ravel(simulate(make_lots(600, 1, -500), "later", rounds=5).predict(NEW.assign(size=2.0)))[0]
     assert answer == pytest.approx(-300 if is_generated else 0, abs=30)
