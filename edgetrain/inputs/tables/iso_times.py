@@ -1,4 +1,4 @@
-"""Read a column of dates with times in ISO 8601 with NumPy, a hundred times as fast as cell by cell.
+"""Read a column of dates and times in ISO 8601 with NumPy, a hundred times as fast as cell by cell.
 
 The cells are compared and converted as bytes, in arrays of NumPy's kind `S`: byte strings that are padded with zeros to
 one width. `view_bytes` shows such an array as uint8 [cells, width].
@@ -16,6 +16,8 @@ from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
 #: A cell without its zone, after all digits have become 0. An empty cell also matches.
 FORM: Final = re.compile(rb"(0000-00-00[T ]00:00(:00(\.0{1,9})?)?)?")
+#: In a column without a zone, the time may be missing.
+LOCAL_FORM: Final = re.compile(FORM.pattern + rb"|0000-00-00")
 #: Where the numbers of such a cell are. Further digits of a fraction are dropped, as Python does.
 FIELDS: Final = {
     "year": slice(0, 4),
@@ -68,11 +70,13 @@ def _read_part(cells: Array, zone: str | None) -> Array | None:
     # The column's own zone needs no conversion, so it is cut off. A cell with another zone then fails `FORM`.
     # `parse_zone` returns None unless the zone is an offset. UTC may be written as `Z`, and the first cell decides
     # which spelling is removed.
+    form = LOCAL_FORM
     if zone is not None and parse_zone(zone) is not None:
+        form = FORM
         cells = _remove_ending(cells, b"Z" if zone == "+00:00" and cells[0].endswith(b"Z") else zone.encode())
     # With all digits set to 0, a column has only a few different cells, and only those are matched.
     forms = np.frombuffer(cells.tobytes().translate(TO_ZEROS), cells.dtype)
-    if not all(map(FORM.fullmatch, {forms[0], *forms[forms != forms[0]].tolist()})):
+    if not all(map(form.fullmatch, {forms[0], *forms[forms != forms[0]].tolist()})):
         return None
     return _compute_seconds(cells)
 

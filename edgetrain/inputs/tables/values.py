@@ -237,8 +237,8 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     Raises:
         DataFileInvalid: a cell is something else, or has two readings.
     """
-    # The fast path does not know the user's texts for gaps, and one with a colon may be a valid time.
-    has_dates_as_gaps = any(":" in text for text in table.missing)
+    # The fast path does not know the user's texts for gaps, and one with two hyphens may be a valid date.
+    has_dates_as_gaps = any(text.count("-") > 1 for text in table.missing)
     if not has_dates_as_gaps and (quick := read_iso_seconds(table.columns[place], rule.zone)) is not None:
         return quick
     cells, codes = distinct(table.columns[place])

@@ -390,6 +390,22 @@ def test_boxes_are_correct_in_an_image_that_exif_rotates(tmp_path, how):
     assert things(CocoFolder(file, folder))["a.jpg"][0] == UPRIGHT
 
 
+def test_one_turned_image_among_many_shows_what_the_boxes_refer_to(tmp_path):
+    names = [f"door/{number:03}.jpg" for number in range(210)]
+
+    def add_images(found):
+        found["images"] += [
+            {"id": 100 + at, "file_name": name, "width": 8, "height": 8} for at, name in enumerate(names)
+        ]
+
+    size, box, _ = TURNED["a size from before the turn"]
+    file, folder = write(tmp_path, both(one("images", 0, **size), one("annotations", 0, **box), add_images))
+    (folder / "door/a.jpg").write_bytes(jpeg(400, 200, exif=exif(6)))
+    for number, name in enumerate(names):
+        (folder / name).write_bytes(jpeg(8, 8, colour=(number, 0, 0)))
+    assert things(CocoFolder(file, folder))["a.jpg"][0] == UPRIGHT
+
+
 def test_a_program_that_turns_no_image_turns_none_upside_down(tmp_path):
     file, folder = write(tmp_path)
     (folder / "door/b.jpg").write_bytes(jpeg(400, 200, exif=exif(8)))

@@ -60,6 +60,18 @@ def test_the_measured_loss_is_the_mean_of_all_examples(tmp_path):
     assert fitted.metrics["loss"] == pytest.approx(losses.mean(), rel=1e-5)
 
 
+def test_a_bounded_regression_is_measured_as_it_answers(tmp_path):
+    from keras import Input, Sequential, initializers, layers
+
+    x = np.linspace(-1, 1, 40, dtype=np.float32)[:, None]
+    y = np.maximum(x, 0)
+    model = Sequential([Input((1,)), layers.Dense(1, kernel_initializer=initializers.Ones())])
+    task = task_of_model(model, name="amounts", loss="mse", labels=("amount",)).changed(non_negative=True)
+    wanted = Hyperparameters(task="amounts", epochs=1, learning_rate=1e-9)
+    fitted = fitting.fit(task, next(iter(task.models())), Examples(x, y, x, y), wanted, tmp_path, print)
+    assert fitted.metrics["mean_absolute_error"] == pytest.approx(0, abs=1e-5)
+
+
 def test_weights_count_in_training_and_validation_and_padding_nowhere(tmp_path):
     from keras import Input, Sequential, layers
 

@@ -80,6 +80,15 @@ def test_one_persons_rows_are_no_group(name, ids, is_person):
     assert (find_column(found, "pay").deviation < 12_000) == is_person
 
 
+def test_ids_that_only_later_tables_show_count_the_people():
+    rows = make_rows(speaker=[f"S-{at // 12}" for at in range(ROWS)])
+    rows.loc[12:23, "illness"] = "gout"
+    (folder := Path("tables")).mkdir()
+    rows[:1].to_csv(folder / "a.csv", index=False)
+    rows[1:].to_csv(folder / "b.csv", index=False)
+    assert find_column(survey_tables(tables_in(folder, "label")), "illness").values == ["cold", "flu"]
+
+
 def test_a_column_of_only_rare_categories_is_left_out_or_refused():
     rows = make_rows(town=[f"town{at % 50}" for at in range(ROWS)])
     assert "each of its values is one of fewer than 10 people" in survey(rows).left_out["town"]

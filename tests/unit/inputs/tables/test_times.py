@@ -59,11 +59,17 @@ def test_a_zone_stays(cell):
     assert parse_moment(cell, day_first=True) == datetime(2024, 2, 1, tzinfo=UTC)
 
 
+def test_a_date_that_stands_for_a_gap_is_one_in_a_long_table(tmp_path):
+    (path := tmp_path / "days.csv").write_text("when,n\n" + "2000-01-02,1\n" * 20 + "1900-01-01,1\n")
+    seconds = read_seconds(read_table(path, Reading(missing=("1900-01-01",))), 0, DateRule())
+    np.testing.assert_array_equal(seconds, [86_400] * 20 + [np.nan])
+
+
 def test_the_digits_give_the_seconds_of_python():
     rng = random.Random(0)
     moments = [datetime(1800, 1, 1) + timedelta(seconds=rng.uniform(0, 1.2e10)) for _ in range(3_000)]
     cells = [
-        moment.isoformat(rng.choice("T "), "microseconds")[: rng.choice([16, 19, 21, 23, 26])] for moment in moments
+        moment.isoformat(rng.choice("T "), "microseconds")[: rng.choice([10, 16, 19, 21, 23, 26])] for moment in moments
     ]
     expected = [(datetime.fromisoformat(cell) - START).total_seconds() for cell in cells]
     seconds = read_iso_seconds(np.array([*cells, "", "2024-01-01 00:00:00.123456789"], "T"), None)

@@ -43,7 +43,7 @@ def test_no_form_of_the_model_answers_below_zero(tmp_path, model):
     x = NEW.to_numpy(np.float32)
     folder = result.save("saved", "onnx")
     session = load_onnx_runtime().InferenceSession(folder / "model.onnx")
-    inputs = {name: NEW[name].to_numpy(np.float32) for name in NEW}
+    inputs = {name: NEW[name].to_numpy() for name in NEW}
     np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=0.01)
     np.testing.assert_allclose(answers_of((folder / "model.tflite").read_bytes(), x).ravel(), answers, atol=0.01)
     if model is None:
