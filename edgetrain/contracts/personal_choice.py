@@ -15,12 +15,16 @@ from edgetrain.contracts.tasks import TaskSpec
 #: The shared model, that model continued on the client's examples, or one that was trained only on them.
 Choice = Literal["shared", "continued", "alone"]
 #: Why a client keeps the shared model.
-KeptReason = Literal["too_few_examples", "no_held_out_examples", "no_clear_gain", "out_of_time"]
+KeptReason = Literal[
+    "too_few_examples", "no_held_out_examples", "scarce_classes", "no_clear_gain", "worse_score", "out_of_time"
+]
 #: Each reason as the end of the sentence "It keeps the shared model, because ...".
 KEPT_REASONS: Final[Mapping[KeptReason, str]] = {
     "too_few_examples": "it has too few labelled examples",
     "no_held_out_examples": "it has no test examples, and the shared model has trained on all others",
+    "scarce_classes": "a model of its own could lose a class",
     "no_clear_gain": "no model of its own is clearly better",
+    "worse_score": "a model of its own has a worse score, or loses a class",
     "out_of_time": "there was no time left to train another",
 }
 

@@ -48,11 +48,10 @@ from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import FileEntry, Manifest, SiteData, TaskFile, TaskSpec
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.personal_choice import KEPT_REASONS
 from edgetrain.errors import ApiUnavailable, DataFileInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.models.evaluation.personal_words import describe_scarce_classes
 from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.personal.step import make_personal_model
 from edgetrain.models.runtime.programs import load_built
@@ -273,7 +272,7 @@ class Personaliser:
                 return
             if personal.copies:
                 about += f", of which {personal.copies:,} {'is a copy' if personal.copies == 1 else 'are copies'}"
-            summary = f"{about}: {_describe_choice(personal, shared)}"
+            summary = f"{about}: {_describe_choice(personal)}"
         own_weights = None if personal.choice == "shared" else weights.encode(personal.weights)
         # Personal weights usually replace the shared ones in the version's `model.tflite`. If that file cannot take
         # them, the training program has to answer, and only then does the record name it.
@@ -421,16 +420,14 @@ def _has_file(folder: Path, entry: FileEntry) -> bool:
     return (folder / entry.sha256).is_file() and sha256_of_file(folder / entry.sha256) == entry.sha256
 
 
-def _describe_choice(made: PersonalModel, shared: Tensors) -> str:
-    """Return what the step has chosen, with its reason or its figures."""
+def _describe_choice(made: PersonalModel) -> str:
+    """Return what the step has chosen, with its reason or its figures, and the classes that it could not test."""
+    origin = "one that was trained only on them" if made.choice == "alone" else "the shared model, continued on them"
+    sentences = [f"this device answers with a personal model: {origin}"]
     if made.reason is not None:
-        return f"this device keeps the shared model, because {KEPT_REASONS[made.reason]}"
-    origin = "the shared model, continued on them"
-    if made.choice == "alone":
-        origin = "one that was trained only on them"
-    of_personal = made.measure()
-    of_shared = made.measure(instead=shared)
-    sentence = f"this device answers with a personal model: {origin}"
-    if (metric := main_metric(of_personal)) not in of_personal.keys() & of_shared.keys():
-        return sentence
-    return f"{sentence}. Its {metric} is {of_personal[metric]:.4g}, and the shared model's {of_shared[metric]:.4g}"
+        sentences = [f"this device keeps the shared model, because {KEPT_REASONS[made.reason]}"]
+    if (scores := made.scores) is not None:
+        sentences.append(f"Its {scores.metric} is {scores.personal:.4g}, and the shared model's {scores.shared:.4g}")
+    if made.scarce:
+        sentences.append(describe_scarce_classes(made.choice, made.scarce))
+    return ". ".join(sentences)

@@ -22,13 +22,24 @@ KEPT_MODELS: Final[Mapping[Choice, str]] = {
 }
 
 
-def describe_personal_model(owner: str, choice: Choice, reason: KeptReason | None) -> str:
-    """Return a sentence on which model one owner has.
+def describe_personal_model(owner: str, choice: Choice, reason: KeptReason | None, scarce: Sequence[str] = ()) -> str:
+    """Return a sentence on which model one owner has, and one on its `scarce` classes.
 
     `owner` is the sentence's subject. `reason` says why the owner keeps the shared model, if that is known.
     """
     why = "" if reason is None else f", because {KEPT_REASONS[reason]}"
-    return f"{owner} {KEPT_MODELS[choice]}{why}."
+    sentence = f"{owner} {KEPT_MODELS[choice]}{why}."
+    return " ".join(filter(None, [sentence, describe_scarce_classes(choice, scarce)]))
+
+
+def describe_scarce_classes(choice: Choice, scarce: Sequence[str]) -> str:
+    """Return a sentence that names the classes on which an owner cannot test a model, or "" if there are none."""
+    if not scarce:
+        return ""
+    lack = f"It has too few examples to test a model on {listed(scarce)}"
+    if choice == "shared":
+        return f"{lack}."
+    return f"{lack}, so its model keeps what the shared one knows of {'that class' if len(scarce) == 1 else 'these'}."
 
 
 def describe_choices(counts: Mapping[Choice, int], names: Sequence[str] = (), noun: str = "client") -> str:

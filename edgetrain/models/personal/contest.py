@@ -31,17 +31,20 @@ from edgetrain.models.personal.folds import split_examples
 from edgetrain.models.personal.losses import find_min_spread, measure_candidates, measure_models, weigh_classes
 from edgetrain.models.personal.ridge import MAX_SAMPLE
 from edgetrain.models.personal.training import FURTHER_ROUNDS, LocalTrainer
+from edgetrain.models.personal.veto import is_vetoed
 
 
 class Decision(NamedTuple):
     """The kind of model that has won.
 
     `shares` are the proportions of the best continued model. They are set whenever that clearly beats the shared one,
-    also if the choice is "alone", so that `Entrants.build` can fall back on it.
+    also if the choice is "alone", so that `Entrants.build` can fall back on it. `is_vetoed` means that the shared
+    model stays although another has a clearly lower loss.
     """
 
     choice: Choice
     shares: Float64 | None = None
+    is_vetoed: bool = False
 
 
 class Entrants:
@@ -141,7 +144,30 @@ class Contest:
         self._shares = candidates_and_tests[0][0].shares
 
     def decide(self, rows: Array | slice) -> Decision:
-        """Return the winner on the tested examples with these numbers.
+        """Return the winner on the tested examples with these numbers: the best model that `veto.py` lets pass."""
+        best = self._compare_losses(rows)
+        if best.choice == "shared" or self._passes(best, rows):
+            return best
+        if best.choice == "alone" and best.shares is not None:
+            second = Decision("continued", best.shares)
+            if self._passes(second, rows):
+                return second
+        return Decision("shared", is_vetoed=True)
+
+    def _passes(self, decision: Decision, rows: Array | slice) -> bool:
+        """Return whether the trials' models of this decision escape a veto on these tested examples."""
+        is_judging = np.zeros(self._losses.shape[1], np.bool_)
+        is_judging[rows] = True
+        by_trial = np.split(is_judging, np.cumsum([one.tested.size for one in self._trials])[:-1])
+        tests = [
+            (entrants.build(decision)[1], tested.select(chosen))
+            for (entrants, tested), chosen in zip(self._trials, by_trial, strict=True)
+            if chosen.any()
+        ]
+        return not is_vetoed(self._trainer.program, self._trainer.shared, tests)
+
+    def _compare_losses(self, rows: Array | slice) -> Decision:
+        """Return the model with the best losses on these tested examples.
 
         The continued model has to beat the shared one clearly. The model that is trained alone is then compared with
         the better of the two, if it has a chance.

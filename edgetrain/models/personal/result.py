@@ -18,6 +18,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts.personal_choice import Choice, KeptReason
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.models.personal.examples import Examples
+from edgetrain.models.personal.veto import Scores
 from edgetrain.models.runtime.metrics.tallies import Tally, metrics_of, tally_of
 from edgetrain.models.runtime.training_program import TrainingProgram
 
@@ -48,6 +49,10 @@ class PersonalModel:
     #: The examples of the figures, as `program` takes them. Each is in at most one of the `folds`.
     tested: Examples = field(repr=False)
     folds: tuple[Fold, ...] = field(repr=False)
+    #: The classes on which the client cannot test a model, and of which the shared model's knowledge is kept.
+    scarce: tuple[str, ...] = ()
+    #: The task's score of a model that is not the shared one, by `measure`; None if no example can measure it.
+    scores: Scores | None = None
 
     def tally(self, rows: Array | None = None, *, detailed: bool = False, instead: Tensors | None = None) -> Tally:
         """Return the tally of the personal model on examples that did not choose it. Those of several clients add up.

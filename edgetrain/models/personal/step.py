@@ -1,10 +1,11 @@
 """Make a client's personal model: the *local step* after a run. Simulations, functions, sites and devices call this.
 
 1. Repeated examples are dropped (`copies.py`).
-2. Candidates are trained: the shared model, continued on the client's examples, and perhaps a model that is trained
+2. Classes on which the client cannot test a model are protected (`protection.py`).
+3. Candidates are trained: the shared model, continued on the client's examples, and perhaps a model that is trained
    only on these (`training.py`).
-3. They are compared on examples from sources that none has trained on (`contest.py`). The client keeps the shared model
-   unless another is clearly better.
+4. They are compared on examples from sources that none has trained on (`contest.py`). The client keeps the shared model
+   unless another is clearly better, and no worse by the task's score (`veto.py`).
 
 The step needs only the shared model and this client's examples, and is deterministic.
 
@@ -16,6 +17,7 @@ folds serve to measure the result without bias. *Features* are the output of a n
 
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -32,8 +34,10 @@ from edgetrain.models.personal.contest import Contest, Decision, Entrants, Trial
 from edgetrain.models.personal.copies import drop_copies
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.folds import deal_folds, split_examples
+from edgetrain.models.personal.protection import protect_classes
 from edgetrain.models.personal.result import Fold, PersonalModel
 from edgetrain.models.personal.training import LocalTrainer, OutOfTime
+from edgetrain.models.personal.veto import pair_scores
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -109,10 +113,10 @@ def make_personal_model(
     if not has_taken_part:
         tested = distinct_held_out if distinct_held_out.size else distinct_training
 
-    def keep_shared(reason: KeptReason) -> PersonalModel:
+    def keep_shared(reason: KeptReason, scarce: tuple[str, ...] = ()) -> PersonalModel:
         """Return the shared model as the result, with all tested examples in one fold."""
         whole = Fold(np.arange(tested.size), shared)
-        return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,))
+        return PersonalModel(shared, "shared", reason, alone, copies, program, tested, (whole,), scarce)
 
     lacks_sources = has_sources and distinct_held_out.count_sources() < MIN_JUDGING_SOURCES
     is_judged_by_held_out = has_taken_part and not lacks_sources
@@ -126,17 +130,18 @@ def make_personal_model(
     # the examples. A *solved* layer is a last layer that a learner computes from sums. `seen` describes that output.
     uses_features = spec.features is not None and (spec.is_solved or spec.seen.size < spec.x.size)
     head = program.skip_frozen_layers() if uses_features else program
-    trainer = LocalTrainer(head, shared, first, settings or spec.client, seed, client, until, clock)
-    entrants = Entrants(
-        trainer, _compute_features(program, distinct_training) if uses_features else distinct_training, alone
-    )
+    own = _compute_features(program, distinct_training) if uses_features else distinct_training
+    judging = own
+    if is_judged_by_held_out:
+        judging = _compute_features(program, distinct_held_out) if uses_features else distinct_held_out
+    protection = protect_classes(head, shared, own, judging)
+    scarce = () if protection is None else protection.names
+    if protection is not None and not protection.projections:
+        return keep_shared("scarce_classes", scarce)
+    trainer = LocalTrainer(head, shared, first, settings or spec.client, seed, client, until, clock, protection)
+    entrants = Entrants(trainer, own, alone)
     try:
-        if is_judged_by_held_out:
-            decision, folds = _judge_by_held_out(
-                entrants, _compute_features(program, distinct_held_out) if uses_features else distinct_held_out
-            )
-        else:
-            decision, folds = _cross_validate(entrants)
+        decision, folds = _judge_by_held_out(entrants, judging) if is_judged_by_held_out else _cross_validate(entrants)
         choice, weights = entrants.build(decision)
     except OutOfTime:
         return keep_shared("out_of_time")
@@ -148,8 +153,15 @@ def make_personal_model(
         folds = [Fold(np.arange(distinct_held_out.size), weights)]
     if has_taken_part:
         folds = _add_copies(folds, places, shared)
-    reason: KeptReason | None = "no_clear_gain" if choice == "shared" else None
-    return PersonalModel(weights, choice, reason, entrants.alone, copies, program, tested, tuple(folds))
+    made = PersonalModel(weights, choice, None, entrants.alone, copies, program, tested, tuple(folds), scarce)
+    if choice == "shared":
+        return replace(made, reason="worse_score" if decision.is_vetoed else "no_clear_gain")
+    scores = pair_scores(spec, made.measure(), made.measure(instead=shared))
+    # The reported figure can differ from the one that has chosen, and must not call the model worse either. The folds
+    # stay: reporting the better of two figures would flatter.
+    if scores is not None and scores.is_worse:
+        return replace(made, weights=shared, choice="shared", reason="worse_score")
+    return replace(made, scores=scores)
 
 
 def _has_several_sources(training: Examples, held_out: Examples) -> bool:

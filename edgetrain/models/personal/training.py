@@ -10,7 +10,7 @@ means a network's last layer, or it `is_standalone`, which means a forest.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import numpy as np
@@ -27,6 +27,7 @@ from edgetrain.models.personal.candidates import Candidates
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.personal.forests import continue_forest
 from edgetrain.models.personal.layers import continue_layer
+from edgetrain.models.personal.protection import Protection
 from edgetrain.models.personal.refitting import weigh_examples
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
@@ -37,6 +38,8 @@ FURTHER_ROUNDS: Final = (1, 3)
 #: The rounds of a network that is trained alone. The second number is for a generated network for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
+#: If only its output layer may change, a network for tables takes this many times the rounds. It does not train alone.
+TABLE_ROUNDS_FACTOR: Final = 4
 #: A network trains alone if continuing leaves at most this share of the shared model's loss:
 #: the client is unlike the others.
 MAX_REMAINING_LOSS: Final = 0.5
@@ -64,6 +67,8 @@ class LocalTrainer:
         client: The client's name.
         until: The deadline as a time of `clock`, or None.
         clock: Returns the current time in seconds.
+        protection: What may change, if the client has scarce classes. No model is then trained alone, because it would
+            not know them.
     """
 
     program: TrainingProgram
@@ -74,6 +79,7 @@ class LocalTrainer:
     client: str
     until: float | None
     clock: Callable[[], float]
+    protection: Protection | None = None
 
     def continue_shared(self, examples: Examples) -> Candidates | None:
         """Return the continued models, or None if too few examples count for a weight to rest on them.
@@ -81,12 +87,22 @@ class LocalTrainer:
         Raises:
             OutOfTime: the deadline has passed.
         """
-        program = self.program
-        spec = self.program.spec
         if self.until is not None and self.clock() > self.until:
             raise OutOfTime
-        if spec.learner is None:
+        if self.program.spec.learner is None:
             return self.continue_network(examples, FURTHER_ROUNDS)
+        candidates = self._refit(examples)
+        if candidates is None or self.protection is None:
+            return candidates
+        # The first model answers as the shared one does, and has the shapes of the others.
+        shared, *refitted = candidates.models
+        return replace(candidates, models=[shared, *(self.protection.project(one, shared) for one in refitted)])
+
+    def _refit(self, examples: Examples) -> Candidates | None:
+        """Return the continued models of a forest or a solved layer, or None if too few examples have a weight."""
+        program = self.program
+        spec = self.program.spec
+        assert spec.learner is not None  # noqa: S101
         # This leaves out the examples whose weight is 0.
         labelled = weigh_examples(program, examples)
         if len(labelled.x) < limits.MIN_GROUP:
@@ -100,7 +116,7 @@ class LocalTrainer:
     @property
     def always_trains_alone(self) -> bool:
         """Whether training alone takes too little time to leave it out, as for a table's network."""
-        return self.first is not None and self.program.spec.has_table_defaults
+        return self.protection is None and self.first is not None and self.program.spec.has_table_defaults
 
     def is_unlike_others(self, remaining_loss: float) -> bool:
         """Return whether the client differs so much from the others that a network is probably better trained anew.
@@ -116,6 +132,8 @@ class LocalTrainer:
         is the number of training examples, and `is_unlike` the result of `is_unlike_others`.
         """
         spec = self.program.spec
+        if self.protection is not None:
+            return False
         if spec.learner is None:
             return self.always_trains_alone or (self.first is not None and is_unlike)
         return shares[0] <= MAX_SHARED_SHARE and (spec.is_solved or examples >= MIN_EXAMPLES_FOR_TREES)
@@ -145,11 +163,28 @@ class LocalTrainer:
         models = [self.shared]
         for stage, rounds in enumerate(stages, 1):
             # A stage that diverges repeats the model before it.
-            models.append(self._train(models[-1], examples, rounds, self.seed + stage) or models[-1])
+            models.append(self._train_further(models[-1], examples, rounds, self.seed + stage) or models[-1])
         # Each row has one candidate's proportions of the models: first each model by itself, then each continued model
         # half and half with the shared one.
         unmixed = np.eye(len(models))
         return Candidates(models, np.concatenate([unmixed, (unmixed[0] + unmixed[1:]) / 2]))
+
+    def _train_further(self, start: Tensors, examples: Examples, rounds: int, seed: int) -> Tensors | None:
+        """Return the network after these rounds, with its scarce classes protected, or None if it diverges."""
+        if self.protection is None:
+            return self._train(start, examples, rounds, seed)
+        examples = self.protection.drop_hidden(self.program, self.shared, examples)
+        if not examples.size:
+            return start
+        model = start
+        # A program trains all its layers. Taking the other changes back after each round lets the output layer adapt
+        # to the hidden layers that it will really have.
+        for number in range(rounds * (TABLE_ROUNDS_FACTOR if self.program.spec.has_table_defaults else 1)):
+            trained = self._train(self.protection.hide_classes(model), examples, 1, seed + number * len(FURTHER_ROUNDS))
+            if trained is None:
+                return None
+            model = self.protection.project(trained, self.shared)
+        return model
 
     def _train(self, start: Tensors, examples: Examples, rounds: int, seed: int) -> Tensors | None:
         """Return the model after these rounds, or None if it diverges."""

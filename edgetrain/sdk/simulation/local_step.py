@@ -118,9 +118,8 @@ class LocalStep:
                 client=client,
             )
         (self._folder.path / client).write_bytes(weights.encode(personal.weights))
-        self.chosen[client] = Chosen(
-            personal.choice, describe_personal_model(f"Client {client}", personal.choice, personal.reason)
-        )
+        sentence = describe_personal_model(f"Client {client}", personal.choice, personal.reason, personal.scarce)
+        self.chosen[client] = Chosen(personal.choice, sentence)
         return personal
 
     def _require_examples(self, client: str) -> None:
@@ -140,4 +139,4 @@ def open_local_step(federation: Federation, run: RunRecord) -> LocalStep:
     stores = RoundStores(
         federation.data, federation.runs, federation.models, federation.state_table, federation.tickets
     )
-    return LocalStep(stores, run, partial(ProgramCache().get, stores, run.task, run.program_id))
+    return LocalStep(stores, run, partial(ProgramCache().get, stores, run.task, run.program_id, run.thresholds))
