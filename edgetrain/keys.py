@@ -117,6 +117,11 @@ def own_model_spec(site: str, run_id: str) -> str:
     return f"{client_states(site, run_id)}own/{SPEC_FILE}"
 
 
+def own_model_description(site: str, run_id: str) -> str:
+    """Return the key of the sentences on how a site has chosen its own model. They are empty until it has."""
+    return f"{client_states(site, run_id)}own/description.txt"
+
+
 #: The camera name of images from feedback, in the COCO file that is used for training.
 FEEDBACK_CAMERA: Final = "feedback"
 

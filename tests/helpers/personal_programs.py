@@ -10,6 +10,9 @@ from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from tests.helpers import boosting, linear
 
+#: The last class of `draw_pumps`.
+BROKEN = 2
+
 
 def make_trees(kind="regression", labels=1, version=2, **more):
     metrics = ("mean_absolute_error",) if kind == "regression" else ("accuracy",)
@@ -41,3 +44,17 @@ def train(program, examples):
     first = program.learner.make_initial_model() if program.spec.is_standalone else {}
     rounds = min(program.spec.learner.rounds, 14)
     return train_alone(program, first, *examples, program.spec.client, rounds, seed=0, client="all")[0]
+
+
+def draw_pumps(count, seed, *, is_hot=False, breaks=None):
+    """Return pumps that are fine, worn or broken. Heat shows wear, and only shaking shows a break.
+
+    A hot pump looks worn when it is fine. Without a number of `breaks`, a third are broken.
+    """
+    rng = np.random.default_rng(seed)
+    state = rng.integers(3, size=count)
+    if breaks is not None:
+        state = np.where(np.arange(count) < breaks, BROKEN, rng.integers(2, size=count))
+    heat = np.where(state == BROKEN, rng.random(count), 0.3 * (1 + is_hot + state) + rng.normal(0, 0.04, count))
+    shake = 0.2 + 0.6 * (state == BROKEN) + rng.normal(0, 0.05, count)
+    return Examples(np.float32(np.column_stack([heat, shake, np.zeros((count, 8))])), {"y": np.float32(state)})

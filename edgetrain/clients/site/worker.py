@@ -185,7 +185,9 @@ class Worker:
                 # training on the site's data (`has_local_step`).
                 personal = state_files.own_model(program.spec, shared, state_files.read(notes.append))
                 has_local_step = order.terms.alone is not None and order.terms.alone.personal is not None
+                description_key = keys.own_model_description(order.site, order.terms.run_id)
                 if personal is not None or has_local_step:
+                    self._store.put(description_key, b"")  # an earlier one would describe the replaced weights
                     state_files.save(personal or drop_auxiliary_tensors(shared))  # in case the time runs out below
                     spec_key = keys.own_model_spec(order.site, order.terms.run_id)
                     # Saving the model later needs the program's description, and the copy in the inbox expires.
@@ -199,7 +201,11 @@ class Worker:
                         )
                         if site_model is not None:
                             state_files.save(site_model.weights)
-                            notes.append(describe_personal_model("This site", site_model.choice, site_model.reason))
+                            description = describe_personal_model(
+                                "This site", site_model.choice, site_model.reason, site_model.scarce
+                            )
+                            self._store.put(description_key, description.encode())
+                            notes.append(description)
                         if alone is not None:
                             comparison = compare(program, examples, order, alone, shared, site_model or personal)
                     if comparison is None and (alone is not None or not len(examples.test_x)):

@@ -26,7 +26,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 #: A class with fewer training examples is scarce.
 MIN_CLASS_EXAMPLES: Final = 5
 #: So is one that is this many times rarer than the commonest, unless it has enough judging examples to show a loss.
-RARE_RATIO: Final = 8
+RARE_RATIO: Final = 6
 MIN_RARE_JUDGING: Final = 20
 #: If the shared model finds at most this share of a class's many examples, it has no knowledge of it to keep.
 MAX_UNKNOWN_RECALL: Final = 0.1

@@ -38,8 +38,6 @@ FURTHER_ROUNDS: Final = (1, 3)
 #: The rounds of a network that is trained alone. The second number is for a generated network for tables.
 ROUNDS_ALONE: Final = 10
 TABLE_ROUNDS_ALONE: Final = 30
-#: If only its output layer may change, a network for tables takes this many times the rounds. It does not train alone.
-TABLE_ROUNDS_FACTOR: Final = 4
 #: A network trains alone if continuing leaves at most this share of the shared model's loss:
 #: the client is unlike the others.
 MAX_REMAINING_LOSS: Final = 0.5
@@ -176,15 +174,9 @@ class LocalTrainer:
         examples = self.protection.drop_hidden(self.program, self.shared, examples)
         if not examples.size:
             return start
-        model = start
-        # A program trains all its layers. Taking the other changes back after each round lets the output layer adapt
-        # to the hidden layers that it will really have.
-        for number in range(rounds * (TABLE_ROUNDS_FACTOR if self.program.spec.has_table_defaults else 1)):
-            trained = self._train(self.protection.hide_classes(model), examples, 1, seed + number * len(FURTHER_ROUNDS))
-            if trained is None:
-                return None
-            model = self.protection.project(trained, self.shared)
-        return model
+        of_last_layers = replace(self, program=self.program.fix_other_weights(self.protection.projections))
+        model = of_last_layers._train(self.protection.hide_classes(start), examples, rounds, seed)
+        return None if model is None else self.protection.project(model, self.shared)
 
     def _train(self, start: Tensors, examples: Examples, rounds: int, seed: int) -> Tensors | None:
         """Return the model after these rounds, or None if it diverges."""

@@ -16,7 +16,7 @@ examples.
 
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass
@@ -117,6 +117,8 @@ class TrainingProgram:
         )
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
+        #: Positions of the weights that training must not change.
+        self._fixed: Sequence[int] = ()
         self._draws = np.random.default_rng(0)
         #: The last optimiser's settings, and the optimiser itself, for `_restart_optimizer`.
         self._spare: tuple[object, Optimizer | None] = None, None
@@ -144,6 +146,12 @@ class TrainingProgram:
         head.spec = self.spec.model_copy(update={"x": self.spec.seen, "features": None})
         head._features = Features(self._interpreters, head.spec)
         return head
+
+    def fix_other_weights(self, trained: Collection[str]) -> "TrainingProgram":
+        """Return a program whose steps change only the `trained` weights. It shares this one's engine and threads."""
+        limited = copy(self)
+        limited._fixed = [i for i, tensor in enumerate(self.spec.weights) if tensor.name not in trained]
+        return limited
 
     def _new_engine(self, name: EngineName | None) -> Engine:
         return native_engine(self.spec, name, self._answer, self.threads) or LiteRTEngine(
@@ -273,6 +281,8 @@ class TrainingProgram:
                 else:
                     self._engine.private_step(batch, noisy_gradients, learning_rate, self._draws)
                 self._project()
+                for i in self._fixed:
+                    self._engine.weight(i)[...] = start[i]
         weights = dict(zip((tensor.name for tensor in self.spec.weights), self._engine.copied_weights(), strict=True))
         return Outcome(weights, loss_sum / examples if examples else None, steps, stopped, self._features.take_notes())
 

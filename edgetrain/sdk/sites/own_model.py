@@ -1,7 +1,7 @@
 """Save the personal model that a site has kept after a run as a whole model's folder, for `Site.model`.
 
-The site stores only the weights and the `task.json`. For trees that is enough to make the model's file. A network also
-needs the files of the run's shared model, whose weights are then replaced.
+The site stores only the weights, a description and the `task.json`. For trees that is enough to make the model's
+file. A network also needs the files of the run's shared model, whose weights are then replaced.
 
 `task.json` is the task's `spec`. It `is_standalone` if the model is a forest, and not a network. To *stage* a model is
 to write its files into a working folder. A `ModelSource` does that when `save_model` asks for it, and a `StagedModel`
@@ -47,7 +47,10 @@ def save_site_model(
     body = store.get(keys.own_model(site, run_id))
     site_weights = decode(body)
     spec = find_record(store, keys.own_model_spec(site, run_id), TaskSpec)
-    about = ClientModel(client=site, description=f"This is the model that site {site} has kept after run {run_id}.")
+    description = f"This is the model that site {site} has kept after run {run_id}."
+    if store.find(description_key := keys.own_model_description(site, run_id)) is not None:
+        description = f"{description} {store.get(description_key).decode()}".strip()
+    about = ClientModel(client=site, description=description)
 
     def check_fit(model: StagedModel) -> Weights:
         if not _fits(model, site_weights, spec):

@@ -47,6 +47,9 @@ def test_trees_need_nothing_else_unless_an_earlier_release_has_stored_them(store
     wanted = train(store, "prices", model="trees")
     assert np.array_equal(answer(store, "prices"), wanted)
     assert "site west" in Path("own/USAGE.md").read_text()
+    store.put(keys.own_model_description("west", "prices"), b"It cannot test cheap ones.")
+    answer(store, "prices")
+    assert "after run prices. It cannot test cheap ones." in Path("own/USAGE.md").read_text()
     train(store, "rents", model="trees")
     with pytest.raises(UsageError, match="task rents that does not fit"):
         answer(store, "prices", "rents")

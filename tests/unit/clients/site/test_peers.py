@@ -123,7 +123,7 @@ def test_earlier_sites_and_those_that_know_the_local_step_mask_against_each_othe
     """
 
     def make(_program, shared, *_given, **_options):
-        return SimpleNamespace(weights=shared, choice="continued", reason=None)
+        return SimpleNamespace(weights=shared, choice="continued", reason=None, scarce=('"fails"',))
 
     def play(earlier: str | None, **given) -> tuple[bytes, dict]:
         begin(peers, rounds=1, strategy={"name": strategy}, **given)
@@ -148,6 +148,7 @@ def test_earlier_sites_and_those_that_know_the_local_step_mask_against_each_othe
     assert is_noise(tally_numbers(peers, "north"))
     for key in (keys.own_model, keys.own_model_spec):
         assert {name for name, site in peers.sites.items() if site.store.find(key(name, RUN))} == {"south", "west"}
+    assert b'"fails"' in peers.sites["west"].store.get(keys.own_model_description("west", RUN))
     peers.forget_run()
     assert mixed[1]
     assert play(None) == mixed

@@ -13,6 +13,7 @@ from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.metrics.tallies import examples_of
 from edgetrain.models.runtime.training_program import TrainingProgram
+from tests.helpers.personal_programs import BROKEN, draw_pumps
 
 pytestmark = pytest.mark.tensorflow
 
@@ -91,6 +92,7 @@ def test_a_close_result_goes_to_training_alone_only_at_a_client_unlike_the_other
     program, first, shared, draw = network
     losses = np.array([of_shared, 1.0, 1.0, 1.0, 1.0])[:, None].repeat(16, 1)
     monkeypatch.setattr(contest, "measure_candidates", lambda *_: losses)
+    monkeypatch.setattr(contest, "is_vetoed", lambda *_: False)  # the losses are not those of these models
     monkeypatch.setattr(contest, "measure_models", lambda *_: [of_alone + np.tile([-0.5, 0.5], 8)])
     monkeypatch.setattr(type(program.spec), "has_table_defaults", True)
     trainer = training.LocalTrainer(program, shared, first, program.spec.client, 0, "", None, float)
@@ -168,3 +170,53 @@ def test_a_network_for_tables_trains_alone_whatever_continuing_gains(network, mo
     monkeypatch.setattr(training, "FURTHER_ROUNDS", (0,))
     assert make_personal_model(program, shared, *examples, first=first).choice == "alone"
     assert make_personal_model(program, shared, draw(200, -1), draw(30, 1), first=first).choice == "shared"
+
+
+def train_pumps(form):
+    """Return a network for `draw_pumps`, its first and its shared weights, and a function that draws its examples."""
+    import keras
+
+    keras.utils.set_random_seed(0)
+    has_heads = form == "heads"
+    row = keras.Input((10,))
+    # A hidden layer as wide as the output must not be taken for it.
+    hidden = keras.layers.Dense(16, "relu")(keras.layers.Dense(3)(row))
+    state = keras.layers.Dense(3, "softmax" if has_heads else None, use_bias=form != "no bias", name="state")(hidden)
+    loss = keras.losses.SparseCategoricalCrossentropy(from_logits=not has_heads)
+    if has_heads:
+        model = keras.Model(row, [state, keras.layers.Dense(1, name="wear")(hidden)])
+        model.compile(keras.optimizers.Adam(0.03), [loss, "mse"])
+    else:
+        model = keras.Model(row, state)
+        model.compile(keras.optimizers.Adam(0.03), loss, metrics=["accuracy"])
+    program, first = build(model, (10,))
+
+    def draw(count, **options):
+        x, y = draw_pumps(count, count, **options)
+        if has_heads:
+            y = {"y": np.float32(np.column_stack([y["y"][:, None] == np.arange(3), y["y"] == 1]))}
+        return x, y
+
+    shared, _ = train_alone(program, first, *draw(900), program.spec.client, 10, seed=0, client="all")
+    return program, first, shared, draw
+
+
+@pytest.mark.parametrize("form", ["plain", "heads"])
+def test_a_network_keeps_a_class_that_its_client_lacks(form):
+    program, first, shared, draw = train_pumps(form)
+    own, held = (draw(count, is_hot=True, breaks=0) for count in (900, 60))
+    made = make_personal_model(program, shared, own, held, first=first)
+    assert (made.choice, made.alone, len(made.scarce)) == ("continued", None, 1)
+    changed = {name.split("/")[0] for name in shared if not np.array_equal(shared[name], made.weights[name])}
+    assert changed == ({"state", "wear"} if form == "heads" else {"state"})
+    x, y = draw_pumps(900, 1, is_hot=True)
+    before, after = (program.infer(one, x)[:, :3].argmax(1) for one in (shared, made.weights))
+    assert np.mean(before[y["y"] == 0] == 0) < 0.2 < 0.7 < np.mean(after[y["y"] == 0] == 0)
+    assert np.mean(after[y["y"] == BROKEN] == BROKEN) > np.mean(before[y["y"] == BROKEN] == BROKEN) - 0.15 > 0.8
+
+
+def test_a_network_whose_output_layer_is_not_found_stays_shared_if_a_class_is_scarce():
+    program, _, shared, draw = train_pumps("no bias")
+    for breaks, reason in ((0, "scarce_classes"), (None, None)):
+        own, held = (draw(count, is_hot=True, breaks=breaks) for count in (300, 60))
+        assert make_personal_model(program, shared, own, held).reason == reason

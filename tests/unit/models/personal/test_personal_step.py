@@ -81,6 +81,7 @@ def test_a_layer_keeps_its_rescaling_and_its_single_logit():
 
     program = Rescaled(make_layer(settings=RescaledLinear(scale=50, offset=-7)).spec)
     single = make_layer("classification", 2, outputs=1)
+    single = linear.Program(single.spec.model_copy(update={"loss": "binary_crossentropy"}))
     for one in (program, single):
         shared = train(one, draw(one, 800, 0))
         own, held, new = (draw(one, count, count, is_odd=True) for count in (150, 30, 500))
