@@ -147,7 +147,7 @@ def _calibrate_classes(scores: Float64, truth: Float64, weights: Float64) -> tup
 
     `scores` and the one-hot `truth` are [examples, classes], and `weights` is [examples]. All classes share a factor.
     The labels are smoothed as if there were one more example, spread evenly over the classes. So a class that the
-    client lacks becomes rare, but not impossible.
+    client lacks gets a finite offset.
     """
     shares = weights / weights.sum()
     smoothed = (len(truth) * truth + 1 / truth.shape[1]) / (len(truth) + 1)

@@ -140,6 +140,15 @@ def as_set(x):
     return {*map(tuple, x.tolist())}
 
 
+def test_a_device_without_a_worn_pump_keeps_the_shared_model_and_names_the_class(pump):
+    for file in pump.data.iterdir():
+        file.write_text(file.read_text().replace("worn", "good"))
+    with pump.start():
+        pump.look()
+        assert pump.answer() == (1, SHARED)
+        assert pump.said[-1].endswith('could lose a class. It has too few examples to test a model on "worn".')
+
+
 def test_a_new_device_gets_a_model_for_each_version_and_a_rollback_takes_it_back(pump, steps):
     with pump.start():
         assert pump.answer() == (1, SHARED)

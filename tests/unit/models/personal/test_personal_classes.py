@@ -127,7 +127,7 @@ def test_a_better_accuracy_does_not_outweigh_a_lost_class():
     shared = train(program, draw_failures(2000, 0, -6))
     examples = draw_failures(2000, 1, -10)
     never_fails = {**shared, "bias": shared["bias"] - 99}
-    answers = (program.infer(one, examples.x)[:, 0] > 0 for one in (shared, never_fails))
+    answers = (program.infer(one, examples.x).argmax(1) for one in (shared, never_fails))
     of_shared, of_constant = (np.mean(one == examples.y["y"]) for one in answers)
     assert of_constant > of_shared
     assert is_vetoed(program, shared, [(never_fails, examples)])

@@ -159,6 +159,16 @@ def test_each_folder_and_result_says_whose_model_it_is_and_takes_the_name_in_the
     assert "Client" not in Path("out/USAGE.md").read_text()
 
 
+def test_the_first_save_lists_each_choice_with_the_classes_that_a_client_lacks(simulate):
+    data = {name: one.assign(label=np.where(one["size"] > 7, "large", "small")) for name, one in DATA.items()}
+    data["west"] = data["west"].query("label == 'small'")
+    simulate(data=data, baselines=False).save("first")
+    with Path("first-clients/personal_models.csv").open() as file:
+        naming = {row["client"]: '"large"' in row["description"] for row in csv.DictReader(file)}
+    assert naming == {"north": False, "south": False, "west": True}
+    assert 'too few examples to test a model on "large"' in Path("first-clients/west/USAGE.md").read_text()
+
+
 def test_a_model_is_made_on_request_and_the_examples_go_with_the_result(simulate, steps, tmp_path, monkeypatch):
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
