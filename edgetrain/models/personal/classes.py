@@ -88,7 +88,7 @@ def _count_output(output: Output, counted: Array) -> ClassCounts:
         logits = complete_logits(output.scores)
         classes = logits.shape[-1]
         truth = output.labels
-        decided = decide_classes(logits, output.spec.thresholds, are_logits=True)[..., None]
+        decided: Array = decide_classes(logits, output.spec.thresholds, are_logits=True)[..., None]
     else:
         decisions = slice(None if output.spec.kind == "multilabel" else 0)
         classes = 2
