@@ -22,6 +22,8 @@ TASK_THRESHOLDS: Final = "task_thresholds"
 #: `MEASURED_IN` the one that names the run which has measured the new thresholds.
 WEIGHTS_OF: Final = "weights_of"
 MEASURED_IN: Final = "measured_in"
+#: The entry with the round from which the version's run has measured with these thresholds, if it began with others.
+THRESHOLDS_SINCE: Final = "thresholds_since"
 #: The entry with the data set whose test set has given the metrics, if that is not the one that was trained on.
 TEST_DATASET: Final = "test_dataset_id"
 #: The entry with the `trades` and the `miscalibration` of a version's assessment, which is the record of its test

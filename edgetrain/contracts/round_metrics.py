@@ -6,8 +6,8 @@ the last round. Their results come later, so they have their own record, `report
 
 A version's *lineage* is the dictionary in its manifest that says how it was made. A run with `keep` set to `best`
 publishes the round with the best score on validation examples. With `patience`, it also stops after that many rounds
-without a better score. In a *personalised* run, each client also has its own model. A detector reports the boxes whose
-score reaches `min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
+without a better score or a lower loss. In a *personalised* run, each client also has its own model. A detector reports
+the boxes whose score reaches `min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
 
 `optional` and `exclude_if` leave a field out of the JSON while it has its default, because earlier releases refuse
 fields that they do not know.
@@ -21,8 +21,10 @@ from pydantic import Field
 from edgetrain.contracts.assessment import Assessment, Caveats
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
 from edgetrain.contracts.omissions import Omissions
+from edgetrain.contracts.probabilities import THRESHOLDS_SINCE, WEIGHTS_OF
 from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunctions
+from edgetrain.contracts.tasks import Thresholds
 
 #: The most clients, and the most reasons, that a remark lists.
 MAX_LISTED: Final = 5
@@ -84,11 +86,36 @@ class BestRound(Contract):
     round: RoundNumber
     metric: str
     value: float
-    stalled_rounds: int | None = optional("With `patience`: for how many rounds the value has not improved.", ge=0)
+    stalled_rounds: int | None = optional(
+        "With `patience`: for how many rounds neither the value nor the loss has improved.", ge=0
+    )
+    lowest_loss: float | None = optional("With `patience`: the lowest loss of any round on the validation examples.")
+    metrics: dict[str, float] | None = optional("Its test metrics, if it was measured again with other thresholds.")
 
     def exhausts(self, patience: int | None) -> bool:
         """Return whether a run with this patience has to stop."""
         return patience is not None and (self.stalled_rounds or 0) >= patience
+
+
+class ThresholdChange(Contract):
+    """The decision thresholds with which a run measures from `round` on, in place of those of its start."""
+
+    thresholds: Thresholds
+    round: RoundNumber
+
+
+def locate_results(published_round: int, thresholds_since: int | None) -> int:
+    """Return the round in whose folder the quality and the reference of a published round's model are stored.
+
+    If the thresholds have changed after that round, its own folder may have results with the earlier ones. The round of
+    the change has none, because its model was worse.
+    """
+    return max(published_round, thresholds_since or 0)
+
+
+def locate_version_results(lineage: Mapping[str, Any], rounds: int) -> int:
+    """Return `locate_results` for a version of a run with this many rounds, or 0 if the run has not measured it."""
+    return 0 if WEIGHTS_OF in lineage else locate_results(lineage.get("round", rounds), lineage.get(THRESHOLDS_SINCE))
 
 
 class RoundChoice(NamedTuple):
@@ -102,6 +129,8 @@ class RoundChoice(NamedTuple):
     metric: str | None
     #: The run's `patience`, if that has stopped the run early.
     patience: int | None = None
+    #: The round's test metrics, if other thresholds have outdated those in its record. A lineage lacks them.
+    metrics: Mapping[str, float] | None = None
 
     @classmethod
     def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
@@ -144,6 +173,17 @@ class EvaluatedRound(Contract):
     importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
+    threshold_change: ThresholdChange | None = optional("If an operator has chosen others since the run's start.")
+
+    @property
+    def thresholds_since(self) -> int | None:
+        """Return the round from which the run has had this model's thresholds, or None if it began with them."""
+        return None if self.threshold_change is None else self.threshold_change.round
+
+    @property
+    def results_round(self) -> int:
+        """Return the round in whose folder this model's quality and reference are stored."""
+        return locate_results(self.closed.round, self.thresholds_since)
 
 
 class ReportedRound(Contract):

@@ -256,7 +256,7 @@ class RunInput(Contract):
         ),
     )
     patience: int | None = optional(
-        "Stop after this many rounds without a better score on validation examples. `keep` is then `best`.",
+        "Stop after this many rounds without a better score or loss on validation examples. `keep` is then `best`.",
         ge=1,
         le=limits.MAX_ROUNDS,
     )

@@ -186,7 +186,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "InviteDevices": StateSpec(
         access=Access(
             models=Objects(reads=(PROGRAMS, STRATEGIES)),
-            runs=Objects(reads=(RUN, COHORT, GLOBALS, SEALED, CLOSED, COUNTED, REPORTED)),
+            runs=Objects(reads=(RUN, COHORT, GLOBALS, SEALED, CLOSED, COUNTED, EVALUATED, REPORTED)),
             state_table=(
                 Rows(actions=("GetItem",), partitions=(SEALS, "RUNS")),
                 Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS, TICKETS, CHECK_INS)),
@@ -283,7 +283,12 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,), writes_parts=(MODELS,)),
             runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, *EVALUATION_RESULTS)),
-            state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSION_ROWS,))),
+            state_table=(
+                RUN_ROWS,
+                READS_BUDGETS,
+                READS_ROLLOUTS,
+                Rows(actions=("PutItem", "Query"), partitions=(VERSION_ROWS,)),
+            ),
         ),
         # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
         memory_mb=ONE_VCPU_MB,

@@ -34,7 +34,7 @@ from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.heads import HEAD_RESULTS
 from edgetrain.contracts.learners import SOLVED_LAYER
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
-from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS
+from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS, THRESHOLDS_SINCE
 from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
@@ -49,7 +49,11 @@ PUBLISHED: Final = frozenset(
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
     | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # in a private run, a detector's threshold is the default, and is not measured
-    | {THRESHOLDS, TASK_THRESHOLDS}  # a classifier's thresholds come from the task or from an operator
+    | {
+        THRESHOLDS,
+        TASK_THRESHOLDS,
+        THRESHOLDS_SINCE,
+    }  # a classifier's thresholds come from the task or from an operator
     | {SOLVED_LAYER}  # this follows from the task's definition
 )
 #: Files, and entries of a lineage, that are measured on the test set,

@@ -270,6 +270,7 @@ def add_history(
     choice: RoundChoice | None = None,
     has_learner: bool = False,
     is_private: bool = False,
+    thresholds_since: int | None = None,
 ) -> Verdict | None:
     """Add remarks from a run's records to a verdict: its weakest client, and a clearly better round or a decline.
 
@@ -281,12 +282,16 @@ def add_history(
         choice: is set if validation examples have chosen the published round.
         has_learner: whether a learner trained the model, whose learning rate is set in the task's file.
         is_private: whether the run has differential privacy.
+        thresholds_since: the round from which the run has measured with other decision thresholds, if it has.
     """
     if verdict is None or not history or not history[-1]:
         return verdict
     metric = main_metric(history[-1]) if verdict.assessment is None else verdict.assessment.metric
     remarks = [*verdict.remarks]
-    if (over_clients := spread.get(metric)) is not None and over_clients.clients > 1:
+    first = thresholds_since or 1
+    if first > 1:
+        remarks.append(f"Before round {first}, the run measured with other thresholds: an operator has changed them.")
+    if first <= len(history) and (over_clients := spread.get(metric)) is not None and over_clients.clients > 1:
         remarks.append(
             f"The weakest of {over_clients.clients:,} clients is {over_clients.worst_client}, "
             f"with {format_metric(metric, over_clients.worst)}."
@@ -301,7 +306,7 @@ def add_history(
     _, number = max(
         (facts.worsening(last, of_round[metric]), round_number)
         for round_number, of_round in enumerate(history, 1)
-        if metric in of_round
+        if metric in of_round and round_number >= min(first, len(history))
     )
     best = history[number - 1][metric]
     since_best = [of_round[metric] for of_round in history[number - 1 :] if metric in of_round]

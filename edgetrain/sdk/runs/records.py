@@ -24,7 +24,8 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.executions import Status
-from edgetrain.contracts.round_metrics import RoundChoice
+from edgetrain.contracts.probabilities import THRESHOLDS_SINCE
+from edgetrain.contracts.round_metrics import RoundChoice, locate_version_results
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -283,7 +284,7 @@ def _model(
     # These are the rounds up to the one whose model was published. A manifest's `lineage` records how the version was
     # made. If it names no round, the version is the last round's model.
     published = rounds[: manifest.lineage.get("round", len(rounds))]
-    measured = read_quality(federation.runs, row.run_id, len(published))
+    measured = read_quality(federation.runs, row.run_id, locate_version_results(manifest.lineage, len(rounds)))
     index = find_record(federation.data, run.index_key, DataIndex)
     choice = RoundChoice.from_lineage(manifest.lineage, len(rounds))
     # The verdict judges the model's quality for the user, from its test results and the course of the rounds.
@@ -295,6 +296,7 @@ def _model(
         choice=choice,
         has_learner=run.learner is not None,
         is_private=run.is_protected,
+        thresholds_since=manifest.lineage.get(THRESHOLDS_SINCE),
     )
     return ModelDocument(
         task=row.task,

@@ -8,7 +8,7 @@ A round is *closed* once its next global model is computed, and *evaluated* once
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from edgetrain.common.architectures import Architecture
 from edgetrain.common.function_memory import FunctionMemory
@@ -152,6 +152,8 @@ class RunFacts:
     quality: RunQuality | None = None
     #: The round whose model is published, if validation examples have chosen it.
     choice: RoundChoice | None = None
+    #: The round from which the models were measured with an operator's later thresholds, if any were.
+    thresholds_since: int | None = None
     tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
     #: How much each column matters to a model of trees (see `EvaluatedRound`).
     importance: Mapping[str, float] | None = None
@@ -182,7 +184,10 @@ class RunFacts:
     def last(self) -> RoundFacts | None:
         """Return the last evaluated round, or the best one if the run has published that."""
         rounds = self.rounds if self.choice is None else self.rounds[: self.choice.round]
-        return next((round_ for round_ in reversed(rounds) if round_.metrics), None)
+        last = next((round_ for round_ in reversed(rounds) if round_.metrics), None)
+        if last is None or self.choice is None or self.choice.metrics is None:
+            return last
+        return replace(last, metrics=self.choice.metrics, spread={})
 
     @property
     def client_means(self) -> tuple[str, ...]:
@@ -222,6 +227,7 @@ class RunFacts:
             choice=self.choice,
             has_learner=bool(learner),
             is_private=is_private,
+            thresholds_since=self.thresholds_since,
         )
 
     @property

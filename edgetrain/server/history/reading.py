@@ -40,6 +40,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
 from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.round_metrics import locate_results
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
@@ -107,7 +108,9 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     manifest = keys.MANIFEST_FILE
     # Set if validation examples have chosen the round whose model is published.
     best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
-    published = len(rounds) if best is None else best.round
+    last = find_record(stores.runs, keys.evaluated_round(run_id, len(rounds)), EvaluatedRound) if rounds else None
+    thresholds_since = None if last is None else last.thresholds_since
+    published = locate_results(len(rounds) if best is None else best.round, thresholds_since)
     evaluated = None
     if spec.is_standalone and row.rounds_done:  # only trees have an importance of columns
         evaluated = find_record(
@@ -129,6 +132,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
         quality=read_quality(stores.runs, run_id, EVALUATION_ROUND if record.input.is_evaluation else published),
         choice=best,
+        thresholds_since=thresholds_since,
         importance=None if evaluated is None else evaluated.importance,
         evaluation=read_evaluation(stores.runs, record, spec),
     )

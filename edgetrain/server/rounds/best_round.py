@@ -1,7 +1,7 @@
 """Choose the round whose model is published if a run's input has `keep: best` (docs/adr/0053).
 
 Each round's record names the best round so far, so EvaluateModel only compares the new round with that one. The record
-also counts the rounds without improvement, which end a run that has `patience`.
+also counts the rounds in which neither the score nor the loss has improved, which end a run that has `patience`.
 """
 
 from collections.abc import Mapping
@@ -18,12 +18,12 @@ from edgetrain.storage.base import ObjectStore, read_record
 
 
 def choose_best_round(
-    runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float], classes: int
+    earlier: BestRound | None, run: RunRecord, number: int, validation: Mapping[str, float], classes: int
 ) -> BestRound:
     """Return the best round up to round `number`, whose validation metrics are `validation`.
 
-    In a tie, the later round wins, but it does not count as an improvement. `classes` is the task's number of classes,
-    which decides whether a top-k accuracy can serve as a score.
+    `earlier` is the best of the rounds before. In a tie, the later round wins, but it does not count as an improvement.
+    `classes` is the task's number of classes, which decides whether a top-k accuracy can serve as a score.
 
     Raises:
         TaskInvalid: no score is defined on the validation examples.
@@ -33,16 +33,23 @@ def choose_best_round(
         raise TaskInvalid(f"round {number} has neither a score nor a loss on the validation examples: {ADD_SCORE}")
     best = BestRound(round=number, metric=metric, value=validation[metric])
     stalled_rounds = 0
-    earlier = None if number == 1 else _read_best_round(runs, run, number - 1)
+    loss = validation.get("loss")
+    lowest_loss = None if earlier is None else earlier.lowest_loss
+    # A network often gives one answer to all examples for some rounds, in which only its loss shows that it learns.
+    has_loss_fallen = loss is not None and lowest_loss is not None and loss < lowest_loss
+    if has_loss_fallen or lowest_loss is None:
+        lowest_loss = loss
     # A run that an earlier release has begun may have chosen by a metric that is no score. Its choice then starts anew.
     if earlier is not None and earlier.metric in validation and is_score(earlier.metric, classes=classes):
         value = validation[earlier.metric]
         if is_worse(earlier.metric, value, earlier.value):
             best = earlier
-        has_improved = is_worse(earlier.metric, earlier.value, value)
+        has_improved = has_loss_fallen or is_worse(earlier.metric, earlier.value, value)
         if not has_improved and number > _count_spared_rounds(run):
             stalled_rounds = (earlier.stalled_rounds or 0) + 1
-    return best if run.input.patience is None else best.model_copy(update={"stalled_rounds": stalled_rounds})
+    if run.input.patience is None:
+        return best
+    return best.model_copy(update={"stalled_rounds": stalled_rounds, "lowest_loss": lowest_loss})
 
 
 def _count_spared_rounds(run: RunRecord) -> int:
@@ -54,15 +61,16 @@ def _count_spared_rounds(run: RunRecord) -> int:
     return LAST_ROUND_WITHOUT_TREE if has_trees else 0
 
 
-def _read_best_round(runs: ObjectStore, run: RunRecord, number: int) -> BestRound | None:
-    return read_record(runs, keys.evaluated_round(run.run_id, number), EvaluatedRound).best
+def read_best_round(runs: ObjectStore, run: RunRecord, number: int) -> BestRound | None:
+    """Return the best round up to round `number`; None before the first round, or if the run chooses none."""
+    return read_record(runs, keys.evaluated_round(run.run_id, number), EvaluatedRound).best if number else None
 
 
 def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
     """Raise `InvalidRunInput` if a run that has succeeded is given more rounds after its patience has run out."""
     if run.input.patience is None or row.status != "SUCCEEDED":
         return
-    best = _read_best_round(runs, run, row.rounds_done)
+    best = read_best_round(runs, run, row.rounds_done)
     if best is not None and best.exhausts(run.input.patience):
         raise InvalidRunInput(
             f"rounds: run {run.run_id!r} has used up its patience of {run.input.patience} in round {row.rounds_done}, "
@@ -72,8 +80,14 @@ def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
 
 
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:
-    """Return the round that the run publishes if it ends after round `last`."""
+    """Return the round that the run publishes if it ends after round `last`, with the thresholds of that last one."""
     evaluated = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
     if evaluated.best is None or evaluated.best.round == last:
         return evaluated
-    return read_record(runs, keys.evaluated_round(run.run_id, evaluated.best.round), EvaluatedRound)
+    kept = read_record(runs, keys.evaluated_round(run.run_id, evaluated.best.round), EvaluatedRound)
+    if evaluated.best.metrics is None:
+        return kept
+    # Only the test set has measured it again, so what clients have measured with the earlier thresholds is left out.
+    outdated = {"clients": (), "spread": {}, "is_reported": False}
+    measured = {"metrics": evaluated.best.metrics, "threshold_change": evaluated.threshold_change}
+    return kept.model_copy(update=outdated | measured)

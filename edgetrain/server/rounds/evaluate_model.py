@@ -47,6 +47,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.round_metrics import BestRound
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
@@ -76,9 +77,10 @@ from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.stored_examples import BESIDE, decode_examples
 from edgetrain.server.history.redaction import public_result
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
-from edgetrain.server.rounds.best_round import choose_best_round
+from edgetrain.server.rounds.best_round import choose_best_round, read_best_round, read_kept_round
 from edgetrain.server.rounds.budget import compute_running_cost
 from edgetrain.server.rounds.evaluate_version import evaluate_version
+from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_threshold_change
 from edgetrain.server.rounds.position import find_run_position
 from edgetrain.server.rounds.reported_metrics import record_reported_metrics
 from edgetrain.server.rounds.reported_rows import find_reported_rows
@@ -158,8 +160,8 @@ def evaluate_model(
     # If sites or devices have yet to evaluate the final model, this step runs again with their results.
     has_all_metrics = request.is_last or position_after.last_evaluation is None
     if not position_after.more_rounds and has_all_metrics:
-        published_round = evaluated.best.round if evaluated.best else request.round
-        _record_final_quality(stores, sessions, programs, run, published_round, measure, began)
+        kept = read_kept_round(stores.runs, run, request.round)
+        _record_final_quality(stores, sessions, programs, run, kept, measure, began)
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
 
@@ -194,28 +196,31 @@ def _record_final_quality(
     sessions: ClientSessions,
     programs: ProgramCache,
     run: RunRecord,
-    number: int,
+    evaluated: EvaluatedRound,
     measure: MeasureClients | None,
     began: float,
 ) -> None:
-    """Write the drift reference and the quality report of the model that will be published, that of round `number`.
+    """Write the drift reference and the quality report of the model that will be published, the `evaluated` one.
 
     Both are written once, and only as far as the run's privacy allows. `began` is the `time.monotonic()` at which this
     step started, so that long measurements can end before the function's timeout.
     """
-    key = keys.round_quality(run.run_id, number)
+    number = evaluated.closed.round
+    key = keys.round_quality(run.run_id, evaluated.results_round)
     if stores.runs.find(key) is not None:
         return
+    run = apply_threshold_change(run, evaluated.threshold_change)
     is_measured = run.trainer is None or stores.is_simulated  # the cloud never runs a trainer's code
     program = programs.get(stores, run.task, run.program_id, run.thresholds) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
     # The drift reference has the counts with which the use of the published model is later compared.
-    record_reference(stores, program, spec, run, number)
+    record_reference(stores, program, spec, run, number, evaluated.thresholds_since)
     if spec.kind == "detection":
         record_detector_quality(stores, sessions, program, spec, run, number)
         return
-    evaluated = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
-    reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+    reported = None
+    if evaluated.is_reported:
+        reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index = read_run_index(stores, run)
     # The assessment by sites or devices is used unless this step can make its own below.
     assessment = None if reported is None else reported.assessment
@@ -307,10 +312,14 @@ def _evaluate_round(
 ) -> EvaluatedRound:
     """Measure the model of round `number`, and return the record with its metrics, cost and the best round so far."""
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
+    change = find_threshold_change(stores, run, number)
+    run = apply_threshold_change(run, change)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
         cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now)
-        return EvaluatedRound(closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported)
+        return EvaluatedRound(
+            closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported, threshold_change=change
+        )
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
     model = drop_auxiliary_tensors(
@@ -344,7 +353,10 @@ def _evaluate_round(
     best = None
     if run.input.keep == "best":
         validation = metrics_on(program, model, *_read_validation(stores, program, run, index), only_defined=True)
-        best = choose_best_round(stores.runs, run, number, validation, len(program.spec.labels))
+        earlier = read_best_round(stores.runs, run, number - 1)
+        if earlier is not None and change is not None and change.round == number:
+            earlier = _measure_again(stores, program, run, index, earlier)
+        best = choose_best_round(earlier, run, number, validation, len(program.spec.labels))
     # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
     thresholds = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
@@ -365,7 +377,20 @@ def _evaluate_round(
         doubt_score=doubt_score,
         best=best,
         is_reported=run.is_reported,
+        threshold_change=change,
     )
+
+
+def _measure_again(
+    stores: RoundStores, program: Program, run: RunRecord, index: DataIndex, best: BestRound
+) -> BestRound:
+    """Return the best round so far with its results by the program's new thresholds, so that it can be compared."""
+    evaluated = read_record(stores.runs, keys.evaluated_round(run.run_id, best.round), EvaluatedRound)
+    model = read_published_weights(stores, evaluated)
+    validation = metrics_on(program, model, *_read_validation(stores, program, run, index), only_defined=True)
+    x, y = read_test_examples(stores, program, run, index)
+    metrics = metrics_on(program, model, after_round(x, best.round), y)
+    return best.model_copy(update={"value": validation.get(best.metric, best.value), "metrics": metrics})
 
 
 def compute_client_tally(

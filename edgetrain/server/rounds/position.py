@@ -18,8 +18,8 @@ from edgetrain.storage.base import read_record
 def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
     """Return the run's next round, and whether that round is to be run (`more_rounds`).
 
-    A run ends when it has done its rounds, when a metric reaches its `target`, when its score has not improved for
-    `patience` rounds, or when another round would exceed its budget in dollars.
+    A run ends when it has done its rounds, when a metric reaches its `target`, when neither its score nor its loss
+    has improved for `patience` rounds, or when another round would exceed its budget in dollars.
 
     Only the rounds that `row` counts are done. If a further one has finished but is not counted yet, it is run again,
     and its steps reuse their stored records.

@@ -39,6 +39,7 @@ from edgetrain.contracts.drift import EMPTY_REFERENCE
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.learners import SOLVED_LAYER
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
+from edgetrain.contracts.probabilities import THRESHOLDS_SINCE
 from edgetrain.contracts.results import ModelResults, RunQuality
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.learners.base import StandaloneLearner
@@ -51,6 +52,7 @@ from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
+from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_new_thresholds
 from edgetrain.server.rounds.run_thresholds import read_base_thresholds
 from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_privacy
 from edgetrain.server.state.run_history import read_round_choice, read_run_record
@@ -71,6 +73,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     if run.input.base_version is not None and run.input.is_evaluation:
         return _end_evaluation(stores, run, run.input.base_version, clock)
     kept_round = read_kept_round(stores.runs, run, row.rounds_done)
+    run = apply_threshold_change(run, kept_round.threshold_change)
     # `claim_version` gives each `owner` one version number, however often it asks. A completed run that got more rounds
     # needs another number, so it claims under a new name.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
@@ -80,11 +83,13 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     # A detector's thresholds from the cloud's validation images take precedence over those from clients' tallies.
     min_score, doubt_score = _resolve_thresholds(stores, run, reported if kept_round.min_score is None else kept_round)
     files = _build_version_files(stores, run, kept_round, min_score)
-    measured = find_record(stores.runs, keys.round_quality(run.run_id, kept_round.closed.round), RunQuality)
+    measured = find_record(stores.runs, keys.round_quality(run.run_id, kept_round.results_round), RunQuality)
     quality = None if measured is None else measured.quality
     metrics = kept_round.metrics or reported.metrics
     spec = read_spec(stores, run.task, run.program_id)
     lineage_fields = make_threshold_lineage(spec, run.thresholds)
+    if kept_round.thresholds_since is not None:
+        lineage_fields[THRESHOLDS_SINCE] = kept_round.thresholds_since
     if spec.is_solved and spec.learner is not None:
         # The published task.json loses its learner (`_build_version_files`), so the lineage records it.
         lineage_fields[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
@@ -114,13 +119,35 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
         metrics=metrics,
         lineage=lineage,
     )
+    manifest = write_record(stores.models, keys.model_file(run.task, version, keys.MANIFEST_FILE), manifest)
+    version = _follow_late_choice(stores, run, row, manifest, clock)
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
-    write_record(stores.models, key, manifest)
     row = stores.state_table.change_run(run.run_id, lambda row: _set_published_version(row, version, run.input.promote))
     stores.measures.add("PublishModelPublished")
     # A retry does not ask for a promotion that is already decided.
     promote = run.input.promote and row.promotion is None
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
+
+
+def _follow_late_choice(stores: RoundStores, run: RunRecord, row: RunRow, manifest: Manifest, clock: Clock) -> int:
+    """Return the version with which the run ends: that of `manifest`, or a copy with thresholds that are newer.
+
+    An operator may choose them after the last round was measured, such as while the run waits for its sites' metrics.
+    """
+    # A repeated call keeps the version that the first has recorded, which may be live by now.
+    if row.model_version is not None and row.model_version >= manifest.version:
+        return row.model_version
+    thresholds = find_new_thresholds(stores, run)
+    if thresholds is None:
+        return manifest.version
+    spec = read_record(stores.models, keys.model_file(run.task, manifest.version, keys.SPEC_FILE), TaskSpec)
+    # A retry after yet another choice needs another number, because a version's files never change.
+    owner = f"{run.run_id}@{row.rounds_done}@{hashlib.sha256(repr(thresholds).encode()).hexdigest()}"
+    now = datetime.fromtimestamp(clock(), UTC)
+    chosen = spec.with_thresholds(thresholds)
+    return publish_with_thresholds(
+        stores.models, stores.state_table, manifest, chosen, owner=owner, now=now, measurement=None
+    ).version
 
 
 def _end_evaluation(stores: RoundStores, run: RunRecord, version: int, clock: Clock) -> PublishedModel:
@@ -252,7 +279,7 @@ def _build_version_files(
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
             files[keys.DETECTOR_FILE] = _set_detector_threshold(read_built(keys.DETECTOR_FILE), min_score)
-    if stores.runs.find(reference := keys.round_reference(run.run_id, last.closed.round)) is not None:
+    if stores.runs.find(reference := keys.round_reference(run.run_id, last.results_round)) is not None:
         files[keys.REFERENCE_FILE] = stores.runs.get(reference)
     # Both are stored as the version's LICENSE. NOTICES comes last and wins: a program has it only if its own LICENSE
     # lacks a notice.

@@ -46,6 +46,7 @@ from edgetrain.models.runtime.metrics.tallies import (
     tally_size,
     thresholds_in,
 )
+from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, read_threshold_change
 from edgetrain.server.rounds.participants import get_awaited_participants
 from edgetrain.server.rounds.participants.base import MetricReports
 from edgetrain.server.rounds.participants.measuring import wants_metrics
@@ -74,6 +75,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     results for omitted test examples.
     """
     number = _get_measured_round(request)
+    run = apply_threshold_change(run, read_threshold_change(stores.runs, run, number))
     reports = get_awaited_participants(run).read_reports(stores, request)
     # `set_thresholds` returns the task's spec with the run's decision thresholds, if it has any.
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)

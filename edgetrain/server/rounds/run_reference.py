@@ -9,6 +9,7 @@ from functools import partial
 from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.round_metrics import locate_results
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.models.inference.outliers import compute_ranges
@@ -22,20 +23,29 @@ from edgetrain.server.rounds.training_counts import find_training_counts, has_tr
 from edgetrain.storage.base import find_record, read_record, write_record
 
 
-def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpec, run: RunRecord, number: int) -> None:
+def record_reference(
+    stores: RoundStores,
+    program: Program | None,
+    spec: TaskSpec,
+    run: RunRecord,
+    number: int,
+    thresholds_since: int | None = None,
+) -> None:
     """Write `reference.json` for the model of round `number`, once.
 
     It describes the test set, if that is large enough and the run's privacy allows it. Otherwise it describes the
     training rows, if a learner has counted them.
 
     The cloud does not run a trainer, so a trainer's reference covers only the inputs, in a simulation as well.
+    `thresholds_since` is the round from which the run has had the thresholds of `spec`, if it began with others.
     """
+    key = keys.round_reference(run.run_id, locate_results(number, thresholds_since))
     index = read_run_index(stores, run)
     if spec.reads_own_data or index.test_examples < limits.MIN_COUNTED_ANSWERS or not _may_describe(run, index):
         counts = find_training_counts(stores.runs, run.run_id, number) if has_training_counts(run) else None
         if counts is not None and counts.histograms and counts.answers >= limits.MIN_COUNTED_ANSWERS:
             trained = Reference(counts=counts, ranges=compute_ranges(counts))
-            write_record(stores.runs, keys.round_reference(run.run_id, number), trained)
+            write_record(stores.runs, key, trained)
         return
     x = decode_as_views(read_test_set(stores, index.test))["x"]
     if program is None or spec.trainer is not None:
@@ -54,7 +64,7 @@ def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpe
             min_score, _ = resolve_threshold(stores.models, run, chosen, "validation")
         reference = sample_reference(spec, x, infer, min_score)
     if reference is not None:
-        write_record(stores.runs, keys.round_reference(run.run_id, number), reference)
+        write_record(stores.runs, key, reference)
 
 
 def _may_describe(run: RunRecord, index: DataIndex) -> bool:

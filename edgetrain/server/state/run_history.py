@@ -87,7 +87,8 @@ def read_round_choice(runs: ObjectStore, run: RunRecord, row: RunRow) -> RoundCh
     if best is None:
         return None
     has_stopped = row.rounds_done < row.rounds and best.exhausts(run.input.patience)
-    return RoundChoice(best.round, row.rounds_done, best.metric, run.input.patience if has_stopped else None)
+    patience = run.input.patience if has_stopped else None
+    return RoundChoice(best.round, row.rounds_done, best.metric, patience, best.metrics)
 
 
 def first_row(record: RunRecord) -> RunRow:

@@ -133,7 +133,7 @@ class OtherRunOptions(TypedDict, total=False):
         int | None,
         Option(
             RUN,
-            "Stop after this many rounds without a better score on validation examples, and publish the best round.",
+            "Stop after this many rounds without a better validation score or loss, and publish the best round.",
             "no limit",
             metavar="N",
         ),

@@ -76,9 +76,10 @@ def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
     if wanted.patience is not None:
         # A standalone model is a learner's own, such as a forest. Some of its first rounds add no tree.
         start = f", counted after round {LAST_ROUND_WITHOUT_TREE}" if spec.is_standalone else ""
+        loss = "" if spec.score == "loss" else ", nor its loss"
         notes.append(
             f"The run stops once its {name_metric(spec.score)} on the validation examples has not improved for "
-            f"{counted(wanted.patience, 'round')}{start}."
+            f"{counted(wanted.patience, 'round')}{loss}{start}."
         )
     # A metric is not a score if a constant answer can make it perfect, as with recall.
     if wanted.target is not None and not is_score(wanted.target.metric, classes=len(spec.labels)):

@@ -14,7 +14,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation
-from edgetrain.contracts.round_metrics import RoundChoice
+from edgetrain.contracts.round_metrics import RoundChoice, locate_version_results
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import RequestRefused
@@ -125,9 +125,8 @@ def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict
         return None
     key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(stores.models, key, Manifest)
-    stored_quality = (
-        read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
-    )
+    results_round = locate_version_results(manifest.lineage, row.rounds_done)
+    stored_quality = read_quality(stores.runs, row.run_id, results_round) if is_admin else None
     verdict = verdict_on(manifest, None if stored_quality is None else stored_quality.quality)
     # There is a choice if the run has published its best round, and not simply its last. A remark then says so.
     choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)

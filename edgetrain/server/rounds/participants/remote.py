@@ -31,6 +31,7 @@ from edgetrain.federated import invitations
 from edgetrain.federated.masking.formats import choose_round_format
 from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.federated.protocol.terms import make_round_terms
+from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, read_threshold_change
 from edgetrain.server.rounds.participants.base import CollectedUpdates, choose_concurrency, judge_receipt
 from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.storage.base import ObjectStore, open_current, read_record, sha256_of
@@ -92,6 +93,9 @@ def build_open_round(
     """
     cohort = _read_cohort(stores, run, request.round, now)
     model = cohort.base
+    # Clients measure the model that they get, with the thresholds with which the cloud has evaluated it.
+    measured_round = request.round if request.is_last else request.round - 1
+    run = apply_threshold_change(run, read_threshold_change(stores.runs, run, measured_round))
     # A run that only evaluates a version has no closed round, and measures its base.
     if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next

@@ -11,7 +11,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.clients.device import api
 from edgetrain.clients.site.worker import Worker
-from edgetrain.contracts import ClosedRound, Manifest, ReportedRound, RoundRequest
+from edgetrain.contracts import ClosedRound, Manifest, ReportedRound, RoundRequest, ServedPointer
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.federated import weights
 from edgetrain.server.history.reading import read_facts
@@ -112,3 +112,27 @@ def test_an_earlier_site_trains_and_is_left_out_of_the_counts_by_name(operator: 
         assert reported.metrics["accuracy"] == pytest.approx(
             compute_accuracy(operator, ("north", "south"), 0.2, number)
         )
+
+
+def test_sites_measure_with_the_thresholds_that_go_live_during_a_run(operator: Operator, monkeypatch):
+    publish(operator, (0.8, 0.2))
+    models = operator.stores.models
+    key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    chosen = read_record(models, key, Manifest).model_copy(update={"lineage": {"task_thresholds": {}}})
+    models.put(key, chosen.model_dump_json().encode())
+    operator.begin(rounds=2)
+    for number in (1, 2):
+        operator.open(number)
+        let_all_work(operator, monkeypatch)
+        if number == 2:
+            pointer = ServedPointer(task="toy", version=1, manifest_sha256="0" * 64, promoted_at="now")
+            models.put(keys.served_pointer("toy"), pointer.model_dump_json().encode())
+        operator.finish(number)
+    evaluate_last(operator, 2, monkeypatch)
+    first, second = (read_record(operator.runs, keys.reported_round(RUN, at), ReportedRound) for at in (1, 2))
+    able = ("north", "south")
+    assert first.metrics["accuracy"] == pytest.approx(compute_accuracy(operator, SITES, 0.5, 1))
+    assert second.metrics["accuracy"] == pytest.approx(compute_accuracy(operator, able, 0.2, 2))
+    assert second.metrics["accuracy"] != pytest.approx(compute_accuracy(operator, able, 0.5, 2))
+    assert second.assessment.thresholds == {"yes": 0.2, "no": 0.8}
+    assert "too old" in second.left_out["west"]

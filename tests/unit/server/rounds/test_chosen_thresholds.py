@@ -1,5 +1,6 @@
 """Versions with an operator's thresholds, and the runs that continue from them."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import numpy as np
@@ -21,6 +22,7 @@ from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.simulation.federation import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
+from edgetrain.server.rounds.best_round import choose_best_round
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
@@ -31,7 +33,7 @@ from edgetrain.server.state.version_access import is_open
 from edgetrain.server.validation.run import check_run
 from edgetrain.storage.base import read_record, write_record
 from tests.helpers.fakes.programs import SPEC, ToyProgram, ToyPrograms
-from tests.helpers.rounds.federation import Federation, put_data, put_program
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 from tests.helpers.rounds.privacy import published, with_origin
 
 TASK = SPEC.with_thresholds((0.7, 0.3))
@@ -49,12 +51,12 @@ def make_world(source=None, **run):
     return world
 
 
-def choose(world, name="choice", **given):
-    """Play a run without rounds, with each step twice, and return the version that it names."""
+def choose(world, name="choice", delay=1, **given):
+    """Play a run without rounds, with each step twice, and return its version, which is dated `delay` seconds on."""
     world.start(name, **CHOICE | given)
     for _ in range(2):
         evaluate_model(world.stores, world.sessions, world.programs, RoundRequest(run_id=name, round=1, is_last=True))
-        reply = publish_model(world.stores, PublishModelRequest(run_id=name))
+        reply = publish_model(world.stores, PublishModelRequest(run_id=name), clock=lambda: world.clock() + delay)
     return read_manifest(world.stores.models, "toy", reply.version)
 
 
@@ -143,6 +145,108 @@ def test_any_run_keeps_those_of_the_live_version_unless_it_names_others_or_the_t
     put_program(world.stores, "p2", made=SPEC.with_thresholds((0.6, 0.4)))
     assert "The task's thresholds have changed" in list_notes(world)
     assert published(world, "changed").lineage["thresholds"]["yes"] == 0.4
+
+
+def finish(world, position):
+    """Play the remaining rounds of the run `RUN`, publish twice, and return its version."""
+    while position.more_rounds:
+        position = world.play(position.next_round)
+    first, second = (publish_model(world.stores, PublishModelRequest(run_id=RUN)) for _ in range(2))
+    assert first == second
+    return read_manifest(world.stores.models, "toy", first.version)
+
+
+@pytest.mark.parametrize("threshold", [0.8, 0.5])
+@pytest.mark.parametrize("given", [{}, {"thresholds": {"yes": 0.1}}])
+def test_added_rounds_keep_a_choice_that_is_live(threshold, given):
+    world = make_world()
+    own = finish(world, world.start(rounds=2, **given))
+    make_live(world, choose(world, base_version=own.version, thresholds={"yes": threshold}).version)
+    later = finish(world, world.start("again", run_id=RUN, rounds=4, **given))
+    assert read_file(world, 4, keys.SPEC_FILE, TaskSpec).thresholds == {0.8: (0.2, 0.8), 0.5: None}[threshold]
+    assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 4, threshold))
+    assert verdict_on(later).remarks[-1] == CHOSEN_THRESHOLDS
+    verdict = read_facts(world.stores, RUN).verdict
+    assert verdict.summary == verdict_on(later).summary
+    assert "Before round 3, the run measured with other thresholds: an operator has changed them." in verdict.remarks
+    assert verify_run(world.runs, world.stores.models, RUN).verified
+    # The choice also lasts once the version that has inherited it is live.
+    make_live(world, 4)
+    last = finish(world, world.start("more", run_id=RUN, rounds=5, **given))
+    assert (last.lineage.get("thresholds"), last.lineage["thresholds_since"]) == (later.lineage.get("thresholds"), 3)
+
+
+def test_a_run_follows_a_choice_and_its_rollback_from_the_next_round_on():
+    world = make_world()
+    choose(world, thresholds={"yes": 0.99})
+    world.start(rounds=3)
+    world.play(1)
+    make_live(world, 2)
+    chosen = finish(world, world.play(2))
+    assert chosen.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 3, 0.99))
+    facts = read_facts(world.stores, RUN)
+    better = (replace(facts.rounds[0], metrics={"accuracy": 1.0}), *facts.rounds[1:])
+    assert "clearly better" not in str(replace(facts, rounds=better).verdict)
+    assert "Round 1 was clearly better" in str(replace(facts, rounds=better, thresholds_since=None).verdict)
+    make_live(world, 1)
+    undone = finish(world, world.start("again", run_id=RUN, rounds=4))
+    assert undone.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 4, 0.3))
+    assert "task_thresholds" not in undone.lineage
+
+
+def test_a_run_keeps_the_thresholds_that_it_names_against_an_earlier_choice():
+    world = make_world()
+    make_live(world, choose(world, delay=-60).version)
+    named = finish(world, world.start(rounds=2, thresholds={"yes": 0.1}))
+    assert (named.lineage["thresholds"]["yes"], named.lineage.get("thresholds_since")) == (0.1, None)
+
+
+def test_a_best_round_from_before_a_choice_is_measured_again(monkeypatch):
+    compared = []
+
+    def keep_first(earlier, run, number, validation, classes):
+        compared.append(earlier)
+        return earlier or choose_best_round(earlier, run, number, validation, classes)
+
+    monkeypatch.setattr("edgetrain.server.rounds.evaluate_model.choose_best_round", keep_first)
+    world = make_world()
+    own = finish(world, world.start(rounds=2, keep="best"))
+    make_live(world, choose(world, base_version=own.version).version)
+    later = finish(world, world.start("again", run_id=RUN, rounds=4, keep="best"))
+    assert (own.lineage["round"], later.lineage["round"], later.lineage["thresholds"]["yes"]) == (1, 1, 0.8)
+    # The two halves of the test set have the same size.
+    for version, best, threshold in ((own, compared[1], 0.3), (later, compared[3], 0.8)):
+        both = (version.metrics["accuracy"] + best.value) / 2
+        assert both == pytest.approx(compute_accuracy(world, version.version, threshold))
+    facts = read_facts(world.stores, RUN)
+    assert facts.last.metrics == later.metrics != own.metrics
+    assert facts.verdict.summary == verdict_on(later).summary != verdict_on(own).summary
+    assert facts.quality.quality.thresholds["yes"] == 0.8
+    references = [read_file(world, one.version, keys.REFERENCE_FILE, Reference) for one in (own, later)]
+    assert references[0] != references[1]
+
+
+def test_a_choice_after_the_last_round_gives_an_unmeasured_copy():
+    world = make_world()
+    choose(world)
+    world.start(rounds=1)
+    position = world.play(1)
+    make_live(world, 2)
+    copy = finish(world, position)
+    assert (copy.version, copy.lineage["weights_of"], world.state_table.run(RUN).model_version) == (4, 3, 4)
+    assert read_file(world, 4, keys.SPEC_FILE, TaskSpec).thresholds == (0.2, 0.8)
+    assert "accuracy" not in copy.metrics
+    assert verify_run(world.runs, world.stores.models, RUN).verified
+
+
+def test_a_private_run_follows_a_choice():
+    world = make_world({"kind": "csv"}, privacy=PRIVACY)
+    session = SimpleNamespace(federation=wrap_as_federation(world.stores), reporter=SimpleNamespace(note=[].append))
+    first = read_manifest(world.stores.models, "toy", 1)
+    make_live(world, publish_thresholds(session, first, "10%", {}).version)
+    world.start("again", run_id="first", rounds=3, clients_per_round=10, privacy=PRIVACY)
+    later = published(world, "first", rounds=3, privacy=PRIVACY)
+    assert (later.lineage["thresholds"]["yes"], later.lineage["thresholds_since"]) == (0.1, 3)
 
 
 def test_the_same_weights_with_other_thresholds_are_a_trade_and_not_worse():

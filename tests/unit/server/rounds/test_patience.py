@@ -11,7 +11,7 @@ from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated.learners.trees.linear_start import LINEAR_ROUNDS
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.rounds import evaluate_model
-from edgetrain.server.rounds.best_round import choose_best_round
+from edgetrain.server.rounds.best_round import choose_best_round, read_best_round
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.validation.validation import check_task_for_patience, describe_score
@@ -25,8 +25,8 @@ def validation(monkeypatch):
     """Return a list for the validation metrics of the rounds, which replace the measured ones."""
     rounds = []
 
-    def choose(runs, run, number, _measured, classes):
-        return choose_best_round(runs, run, number, rounds[number - 1], classes)
+    def choose(earlier, run, number, _measured, classes):
+        return choose_best_round(earlier, run, number, rounds[number - 1], classes)
 
     monkeypatch.setattr(evaluate_model, "choose_best_round", choose)
     return rounds
@@ -65,6 +65,26 @@ def test_a_run_stops_when_its_patience_has_run_out(federation, validation, accur
     assert verify_run(federation.runs, federation.stores.models, RUN).findings == ()
 
 
+@pytest.mark.parametrize(
+    ("losses", "accuracies", "last", "best"),
+    [
+        (
+            (0.7, 0.6, 0.5, 0.4, 0.3, 0.3, 0.4),
+            (0.8, 0.8, 0.8, 0.8, 0.9, 0.9, 0.8),
+            7,
+            6,
+        ),  # the commonest class at first
+        ((0.7, 0.6, 0.5, 0.5, 0.5), (0.8, 0.7, 0.7, 0.7, 0.7), 5, 1),  # the score alone chooses the round
+        ((0.5, 0.9, 0.8, 0.7), (0.8, 0.8, 0.8, 0.8), 3, 3),  # only a new lowest loss counts
+        ((0.5, 0.6, 0.7, 0.8, 0.9), (0.6, 0.7, 0.8, 0.7, 0.7), 5, 3),
+    ],
+)
+def test_a_run_goes_on_while_its_loss_falls(federation, validation, losses, accuracies, last, best):
+    validation += [{"loss": loss, "accuracy": accuracy} for loss, accuracy in zip(losses, accuracies, strict=True)]
+    manifest = finish(federation, federation.start(rounds=9, patience=2))
+    assert (federation.state_table.run(RUN).rounds_done, manifest.lineage["round"]) == (last, best)
+
+
 def test_added_rounds_go_on_counting_until_the_patience_is_used_up(federation, validation):
     validation += list_accuracies(0.8, 0.7, 0.7, 0.7, 0.9)
     first = finish(federation, federation.start(rounds=2, patience=3))
@@ -93,7 +113,8 @@ def test_the_rounds_that_prepare_trees_do_not_count(federation, validation):
     run = federation.record(keys.run_record(RUN), RunRecord)
     trees = LearnerSpec(name="trees", sums=1, max_term=1, rounds=60, is_standalone=True)
     run = run.model_copy(update={"learner": trees, "input": RunInput(task="toy", patience=1)})
-    assert [choose_best_round(federation.runs, run, at, validation[0], 2).stalled_rounds for at in (8, 9)] == [0, 1]
+    earlier = read_best_round(federation.runs, run, 7)
+    assert [choose_best_round(earlier, run, at, validation[0], 2).stalled_rounds for at in (8, 9)] == [0, 1]
     assert max(LINEAR_ROUNDS) == LAST_ROUND_WITHOUT_TREE
 
 

@@ -116,7 +116,7 @@ export class RunForm {
         field("Epochs", this.#client.epochs, "Of each client in a round."),
         field("Batch size", this.#client.batch_size),
         field("Seed", this.#seed, "For the choice of clients and the order of examples."),
-        field("Patience", this.#patience, "Stop after this many rounds without a better score, and publish the best."),
+        field("Patience", this.#patience, "Stop after this many rounds without a better score or loss."),
         field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
       ),
       this.#tuning,
