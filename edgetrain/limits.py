@@ -141,7 +141,8 @@ PHOTOGRAPH_SIDE: Final = 65_500  # pixels: a JPEG cannot have more
 PHOTOGRAPH_PIXELS: Final = 300_000_000
 DETECTION_SIDE: Final = 1_024  # pixels: images are scaled down to this before the endpoint receives them
 DETECTION_SECONDS: Final = 25  # after that the caller is asked to retry
-MAX_DETECTIONS: Final = 100
+MAX_DETECTIONS: Final = 256  # in an image: as many as an example can have (`PICTURE_OBJECTS`)
+USUAL_DETECTIONS: Final = 100  # a detector reports up to this many, as in COCO, unless its task has room for more
 MAX_INSTANCES: Final = 16  # images that the endpoint takes in one batch
 MAX_SLOW_INSTANCES: Final = 4  # for a detector on a large backbone: at 2 s a vCPU, the smallest endpoint needs 14 s
 PREDICTION_BYTES: Final = 4_000_000  # of a request for predictions and of its reply; fits a serverless endpoint
@@ -205,7 +206,7 @@ RECENT_DEVICE_RUNS: Final = 5
 NAMES_AT_ONCE: Final = 500  # devices of earlier versions that one request adds to the index of names
 
 # Feedback: images with corrected boxes.
-FEEDBACK_OBJECTS: Final = 200  # per image
+FEEDBACK_OBJECTS: Final = 256  # per image: a device sends up to `MAX_DETECTIONS`
 FEEDBACK_RATE: Final = 10  # each request adds an image that stays
 FEEDBACK_BURST: Final = 20
 FEEDBACK_PAGE: Final = 100

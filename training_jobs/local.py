@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, Final, Protocol
 
 import numpy as np
 
@@ -63,6 +63,13 @@ class CentralResult:
     quality: ModelResults | None = None
 
 
+class Completion(Protocol):
+    """Completes a job's model before it replaces an earlier one."""
+
+    def complete(self, folder: Path, trained: TrainedModel) -> None:
+        """Change the staged `folder` with the model's files. `trained` is the job's result."""
+
+
 def train_locally(
     task: str,
     folder: Path,
@@ -77,6 +84,7 @@ def train_locally(
     tune_backbone: bool | None = None,
     seed: int | None = None,
     progress: Callable[[str], None],
+    prepare: Callable[[Task, ClientSource | None], Completion] | None = None,
 ) -> CentralResult:
     """Train a task's model on all data, in a separate process.
 
@@ -96,6 +104,8 @@ def train_locally(
         tune_backbone: whether the frozen layers learn, too.
         seed: seeds the initial weights, the shuffling and the augmentation.
         progress: gets each line that the job prints, and the notes of `source`.
+        prepare: gets the task as it is trained, and `source`, before the job starts. Without it, the model's files stay
+            as the job has written them.
 
     Raises:
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
@@ -125,14 +135,23 @@ def train_locally(
     # The job runs in a staging folder, whose files replace those in `folder` only if the block succeeds.
     with update_folder(folder) as update:
         staged = JobFolders(update.staged)
+        completion = None if prepare is None else prepare(loaded_task, source)
         _write_job_input(staged, loaded_task, source, hyperparameters)
         for note in () if source is None else source.notes:
             progress(shortened(note))
         started = time.monotonic()
         _run_job_process(staged, progress)
+        trained = _read_result(staged, loaded_task, source)
+        if completion is not None:
+            completion.complete(staged.model, trained)
         # Files of an earlier job are deleted, unless this one replaces them.
         update.obsolete.extend(_list_job_files(folder))
-    folders = JobFolders(folder.resolve())
+    model_folder = JobFolders(folder.resolve()).model
+    return CentralResult(trained.metrics, model_folder, time.monotonic() - started, trained.quality)
+
+
+def _read_result(folders: JobFolders, task: Task, source: ClientSource | None) -> TrainedModel:
+    """Return the job's result, with what only `source` knows about its test set."""
     trained = TrainedModel.model_validate_json(folders.result.read_bytes())
     quality = trained.quality
     # If whole clients were held out for the test, the intervals must be computed over clients, not over examples.
@@ -140,9 +159,9 @@ def train_locally(
         quality = _assess_test_clients(folders)
     # The results name the classes without training examples, and repeat the source's warnings about its data.
     if source is not None and quality is not None:
-        untrained = _list_untrained(folders, loaded_task) if loaded_task.kind == "classification" else []
-        quality = add_caveats(name_lacking_classes(quality, loaded_task.labels, untrained), source.caveats)
-    return CentralResult(trained.metrics, folders.model, time.monotonic() - started, quality)
+        untrained = _list_untrained(folders, task) if task.kind == "classification" else []
+        quality = add_caveats(name_lacking_classes(quality, task.labels, untrained), source.caveats)
+    return trained.model_copy(update={"quality": quality})
 
 
 def _assess_test_clients(folders: JobFolders) -> Assessment | None:

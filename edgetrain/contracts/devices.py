@@ -39,6 +39,7 @@ Lack = Literal[
     "average_boxes",
     "thresholds",
     "shaped_numbers",
+    "many_objects",
 ]
 #: The codes for trouble that a device reports about itself, in addition to the failure of a version.
 DeviceProblem = Literal[
@@ -208,6 +209,8 @@ class Rollout(Contract):
     text_models: tuple[Version, ...] | None = optional()
     #: Detectors that average boxes, whose `detector.json` earlier devices refuse.
     averaging_models: tuple[Version, ...] | None = optional()
+    #: Detectors that report more than `USUAL_DETECTIONS` objects, whose `detector.json` earlier devices refuse.
+    many_object_models: tuple[Version, ...] | None = optional()
     #: Classifiers with thresholds, which earlier devices would ignore.
     threshold_models: tuple[Version, ...] | None = optional()
     #: Those that predict numbers for each step or pixel.

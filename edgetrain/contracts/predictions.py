@@ -162,6 +162,7 @@ class InstancePrediction(Contract):
         "Numbers: the predicted ones; with steps, nested as they are."
     )
     objects: tuple[FoundObject, ...] | None = optional("Boxes: the objects, best first.")
+    is_cut: bool | None = optional("Boxes: true if more objects reach the minimum score than `max_detections` allows.")
     heads: dict[str, HeadPrediction] | None = optional(
         "Several outputs: the answer of each, by its name. The other fields have the numbers of all outputs in one row."
     )

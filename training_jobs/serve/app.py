@@ -216,8 +216,8 @@ def _detect_objects(
     answers = predictor.detect_objects(rgb, options.min_score, options.max_detections, count=count)
     reply: dict[str, Any] = {"prediction": [box.row() for boxes in answers.detections or () for box in boxes]}
     # Outliers are inputs that are unlike the data on which the version was made.
-    if answers.outliers:
-        reply["notes"] = [outliers.remark for outliers in answers.outliers]
+    if notes := [*answers.describe_cut("this image"), *(outliers.remark for outliers in answers.outliers)]:
+        reply["notes"] = notes
     return reply, answers.counts
 
 

@@ -5,7 +5,7 @@ import type { LabelledBox } from "./correction/geometry";
 import type { Detection } from "./detection/boxes";
 import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
 import type { Size } from "./image";
-import { MAX_DETECTIONS, MIN_SCORE, NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
+import { MIN_SCORE, NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
 
 /** Provides the access token for requests. */
 export interface Signer {
@@ -85,11 +85,7 @@ export class Api {
    * Detect objects in a JPEG, encoded as base64. The service stores `name` with the image, but does not interpret it.
    */
   async detect(task: string, name: string, file: string): Promise<ServiceResult> {
-    const query = new URLSearchParams({
-      task,
-      min_score: String(MIN_SCORE),
-      max_detections: String(MAX_DETECTIONS),
-    });
+    const query = new URLSearchParams({ task, min_score: String(MIN_SCORE) });
     const started = performance.now();
     const request = postRequest({ name: name.slice(0, NAME_CHARACTERS), file });
     const { body, headers } = await this.call(`/detections?${query}`, request);

@@ -3,10 +3,11 @@ export const IMAGE_BYTES = 4_500_000;
 export const IMAGE_SIDE = 4_096;
 /** The service scales larger images down to this size before detection. */
 export const DETECTION_SIDE = 1_024;
-export const MAX_DETECTIONS = 100;
+/** A detector reports up to this many objects, unless its task has room for more. */
+export const USUAL_DETECTIONS = 100;
 export const NAME_CHARACTERS = 255;
 /** Maximum number of boxes in a correction. */
-export const MAX_OBJECTS = 200;
+export const MAX_OBJECTS = 256;
 export const PREDICTION_BYTES = 4_000_000;
 
 /** Larger files are refused before they are decoded, which would need too much memory on a phone. */

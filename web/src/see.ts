@@ -454,7 +454,8 @@ export class See {
     const shown = this.#aboveMinScore(chosen);
     this.#stage.draw(shown, labels);
     this.#results.list(shown, chosen.length - shown.length, labels);
-    this.#results.showNotes(this.#serviceResult?.notes ?? []);
+    const notes = [...(this.#serviceResult?.notes ?? []), ...(this.#deviceResult?.notes ?? [])];
+    this.#results.showNotes([...new Set(notes)]);
     this.#results.showTimes({
       service: this.#serviceResult?.milliseconds ?? null,
       device: this.#deviceResult?.milliseconds ?? null,

@@ -53,7 +53,7 @@ test("an image is sent as JSON with a bearer token", async () => {
   const answer = await service.api.detect("objects", `${"x".repeat(300)}.jpg`, "QUJD");
   const [request] = service.requests;
   expect(request?.method).toBe("POST");
-  expect(request?.url).toBe("https://page.example/api/detections?task=objects&min_score=0.2&max_detections=100");
+  expect(request?.url).toBe("https://page.example/api/detections?task=objects&min_score=0.2");
   expect(request?.headers.get("authorization")).toBe("Bearer token");
   expect(request?.headers.get("content-type")).toBe("application/json");
   expect(await request?.json()).toEqual({ name: "x".repeat(255), file: "QUJD" });
@@ -165,7 +165,7 @@ test("the limits equal the service's", () => {
   expect(limits.PREDICTION_BYTES).toBe(of("PREDICTION_BYTES"));
   expect(limits.IMAGE_SIDE).toBe(of("IMAGE_SIDE"));
   expect(limits.DETECTION_SIDE).toBe(of("DETECTION_SIDE"));
-  expect(limits.MAX_DETECTIONS).toBe(of("MAX_DETECTIONS"));
+  expect(limits.USUAL_DETECTIONS).toBe(of("USUAL_DETECTIONS"));
   expect(limits.MAX_OBJECTS).toBe(of("FEEDBACK_OBJECTS"));
   expect(limits.NAME_CHARACTERS).toBe(of("IMAGE_NAME_CHARACTERS"));
 });

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { ssdAnchors } from "../src/detection/anchors";
 import type { Detection } from "../src/detection/boxes";
-import { bestClass, decodeBox, detectionsOf, NotFinite } from "../src/detection/decoding";
+import { answerOf, bestClass, decodeBox, detectionsOf, NotFinite } from "../src/detection/decoding";
 import { resize } from "../src/detection/resize";
 import { parseSpec } from "../src/detection/spec";
 import { suppress } from "../src/detection/suppression";
@@ -59,6 +59,22 @@ test.each(cases<DetectionsCase>("detections"))("detections, min_score $min_score
   });
   const rows = detections.map(({ label, score, xmin, ymin, xmax, ymax }) => [label, score, xmin, ymin, xmax, ymax]);
   expectNear(rows, vector.expected, 1e-6);
+});
+
+test.each([
+  [256, 256, null],
+  [256, 256, 0.6],
+  [100, 100, null],
+])("with a limit of %i, %i of 256 objects are reported, averaging from %s", (limit, reported, averageIou) => {
+  const spec = { ...parseSpec(SPEC), maxDetections: limit, averageIou: averageIou ?? undefined };
+  // Nine anchors see each object, and those of the first objects are more confident than all of the last.
+  const objects = Array.from({ length: 256 * 9 }, (_, at) => Math.floor(at / 9));
+  const anchors = objects.flatMap((at) => [(Math.floor(at / 16) + 0.5) / 16, ((at % 16) + 0.5) / 16, 0.05, 0.05]);
+  const logits = objects.flatMap((at) => [...(spec.decoder.background ? [0] : []), 6 - at / 100, -9]);
+  const outputs = { boxes: new Float32Array(anchors.length), logits: Float32Array.from(logits) };
+  const { detections, notes } = answerOf(outputs, Float64Array.from(anchors), spec, 0.5);
+  expect(detections.length).toBe(reported);
+  expect(notes).toEqual(reported < 256 ? [expect.stringContaining("cut off after the best 100 objects")] : []);
 });
 
 test("throws if an output is NaN", () => {

@@ -255,6 +255,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     from edgetrain.inputs.tables.parsed_files import keep_parsed_files
     from edgetrain.models.evaluation.verdicts import verdict_of
     from edgetrain.sdk.documents import TrainDocument
+    from edgetrain.sdk.simulation.local_trainings import LocalVersion
     from edgetrain.sdk.tasks.growth_advice import TaskData
     from edgetrain.sdk.tasks.proposals import open_or_generate_task
 
@@ -274,7 +275,8 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         if data is not None and source is None:
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")
         folder = out or project_dir() / "build" / "train" / name
-        result = train_locally(task, folder, source=source, progress=console.note, **settings)
+        prepare = partial(LocalVersion.prepare, note=console.note)
+        result = train_locally(task, folder, source=source, progress=console.note, prepare=prepare, **settings)
     # This advises updating the task if the data have classes, categories or columns that it lacks.
     TaskData(chosen, options).note_growth(() if source is None else source.notes, console.note)
     document = TrainDocument(

@@ -190,7 +190,7 @@ class Answerer:
             if abs(now - self._noted_at.get(outlier.name, -math.inf)) >= OUTLIER_SECONDS:
                 remember_recent(self._noted_at, outlier.name, now, limits.MAX_REMEMBERED_NOTES)
                 self._say(outlier._replace(first=_locate_outlier(part, outlier.first)).note)
-        for note in seen.answers.reading_notes:
+        for note in (*seen.answers.reading_notes, *seen.answers.describe_cut()):
             if note not in self._notes and len(self._notes) < NOTES:
                 self._notes.add(note)
                 self._say(shortened(note))

@@ -63,6 +63,7 @@ from edgetrain.federated.fleet.software import (
     AVERAGES_BOXES,
     INPUT_KINDS,
     READS_TEXT,
+    REPORTS_MANY_OBJECTS,
     RUNS_ANY_MODEL,
     RUNS_LEARNERS,
     RUNS_ONNX,
@@ -495,6 +496,7 @@ def _describe_runtimes() -> dict[str, str]:
         | RUNS_LEARNERS
         | READS_TEXT
         | AVERAGES_BOXES
+        | REPORTS_MANY_OBJECTS
         | APPLIES_THRESHOLDS
         | SHAPES_NUMBERS
         | kinds

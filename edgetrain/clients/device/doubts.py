@@ -7,7 +7,7 @@ A detector's *doubt score* is the score below which its detections are doubtful.
 version's manifest, the part that says how the version was made.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final, Self
 
 from edgetrain.common.array_types import Float64
@@ -19,7 +19,7 @@ from edgetrain.contracts.tasks import Thresholds
 from edgetrain.inputs.encoders import Inputs
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.thresholds import lowest_doubtful
-from edgetrain.models.inference.answers import Answers, compute_best_scores
+from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.predictor import Predictor
 
 #: Reported detections with a lower score are doubtful, if the version has no doubt score.
@@ -54,15 +54,9 @@ class Doubts:
         min_score = predictor.detector.min_score
         # One prediction with a lower threshold also finds the doubtful detections just below `min_score`.
         wider = predictor.predict(inputs, min_score=lowest_doubtful(min_score, self.score), count=True)
-        # A box never suppresses one with a higher score, so these are the detections that `min_score` gives.
-        reported = tuple(
-            tuple(detection for detection in in_image if detection.score >= min_score)
-            for in_image in wider.detections or ()
-        )
-        # `values` [images, classes] has each class's best score, and has to match the reported detections. The `counts`
-        # need no correction, because they are always taken at the detector's own threshold.
-        values = compute_best_scores(reported, len(wider.labels))
-        return replace(wider, detections=reported, values=values), _below(self.score, wider)
+        # A box never suppresses one with a higher score, so these are the detections that `min_score` gives. The
+        # `counts` need no correction, because they are always taken at the detector's own threshold.
+        return wider.narrow_detections(min_score), _below(self.score, wider)
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:

@@ -22,6 +22,7 @@ from edgetrain.federated.fleet.software import (
     AVERAGES_BOXES,
     INPUT_KINDS,
     READS_TEXT,
+    REPORTS_MANY_OBJECTS,
     RUNS_ANY_MODEL,
     RUNS_LEARNERS,
     RUNS_ONNX,
@@ -38,6 +39,7 @@ LACKS: Mapping[Lack | None, str] = {
     "input_kind": "takes a kind of input that {} cannot read",
     "learners": "has trees or another learner, which {} does not know",
     "average_boxes": "averages overlapping boxes, which {} cannot do",
+    "many_objects": f"reports more than {limits.USUAL_DETECTIONS} objects in an image, which {{}} cannot do",
     "thresholds": "decides its classes by thresholds, which {} cannot do",
     "shaped_numbers": "predicts numbers for each step or pixel, which {} cannot do",
 }
@@ -110,6 +112,7 @@ def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack
         "learners": (rollout.learner_models, RUNS_LEARNERS),
         "text_columns": (rollout.text_models, READS_TEXT),
         "average_boxes": (rollout.averaging_models, AVERAGES_BOXES),
+        "many_objects": (rollout.many_object_models, REPORTS_MANY_OBJECTS),
         "thresholds": (rollout.threshold_models, APPLIES_THRESHOLDS),
         "shaped_numbers": (rollout.shaped_models, SHAPES_NUMBERS),
     }

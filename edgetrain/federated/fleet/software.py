@@ -24,6 +24,8 @@ RUNS_LEARNERS: Final = {"X-Learners": "any"}
 READS_TEXT: Final = {"X-Columns": "text"}
 #: The header of a device that averages overlapping boxes, as `average_iou` in a `detector.json` asks.
 AVERAGES_BOXES: Final = {"X-Boxes": "averaged"}
+#: The header of a device that accepts a `max_detections` above `limits.USUAL_DETECTIONS`.
+REPORTS_MANY_OBJECTS: Final = {"X-Objects": "many"}
 #: The header of a device that decides classes by a version's thresholds.
 APPLIES_THRESHOLDS: Final = {"X-Decisions": "thresholds"}
 #: The header of a device that answers with numbers for each step or pixel.

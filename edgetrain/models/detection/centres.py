@@ -18,6 +18,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.contracts import DetectorInput, DetectorSpec, SsdAnchors, SsdDecoder, TaskSpec
 
 #: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the image,
@@ -57,6 +58,11 @@ def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
     return cleared
 
 
+def count_max_detections(spec: TaskSpec) -> int:
+    """Return the most objects that a task's detector reports in an image: at least as many as an example can have."""
+    return min(max(spec.y[0].shape[0], limits.USUAL_DETECTIONS), limits.MAX_DETECTIONS)
+
+
 def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> DetectorSpec:
     """Return the `detector.json` of a task whose network has a map of `cells` x `cells` cells."""
     height, width, _ = spec.x.shape
@@ -86,7 +92,7 @@ def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> Det
         ),
         min_score=min_score,
         iou=SUPPRESSION_IOU_OF_CELLS if spec.averages_boxes else SUPPRESSION_IOU_OF_PEAKS,
-        max_detections=100,
+        max_detections=count_max_detections(spec),
         average_iou=AVERAGE_IOU if spec.averages_boxes else None,
         most_instances=spec.most_instances,
     )

@@ -14,10 +14,16 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.contracts import DetectorSpec
 from edgetrain.errors import ModelDiverged
 from edgetrain.models.detection.boxes import best_classes, compute_scores, decode_boxes
-from edgetrain.models.detection.suppression import MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, average_boxes, suppress
+from edgetrain.models.detection.suppression import (
+    AVERAGED_CELLS_PER_OBJECT,
+    MIN_AVERAGED_SCORE,
+    average_boxes,
+    suppress,
+)
 
 #: Digits after the decimal point. The last one is less than a hundredth of a pixel in the largest image, and further
 #: ones may differ between processors.
@@ -76,7 +82,8 @@ def detections_of(
         # Boxes below the threshold are never reported, but take part in the averages.
         candidates = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
         # A weak detector has thousands of these, so only the best ones are decoded.
-        candidates = candidates[np.argsort(-scores[candidates], kind="stable")[:MAX_AVERAGED_CELLS]]
+        max_cells = AVERAGED_CELLS_PER_OBJECT * max(spec.max_detections, limits.USUAL_DETECTIONS)
+        candidates = candidates[np.argsort(-scores[candidates], kind="stable")[:max_cells]]
     # From here on, the arrays have only the candidates, and `eligible` and `kept` are positions among these.
     boxes = decode_boxes(encodings[candidates], anchors[candidates], spec.decoder)
     scores = scores[candidates]

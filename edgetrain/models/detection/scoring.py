@@ -25,6 +25,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.models.detection.detections import Detection
 
@@ -185,11 +186,11 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
         truth.createIndex()
         predictions.createIndex()
         evaluation = COCOeval(truth, predictions, "bbox")
-        # Evaluate only the range of all areas, and only the highest limit: 100 detections of a class in an image. The
-        # tool's other ranges and limits would take three quarters of the time.
+        # Evaluate only the range of all areas, with one limit. The tool's other ranges and limits would take three
+        # quarters of the time. Its highest limit, 100 of a class in an image, would ignore what a detector reports.
         evaluation.params.areaRng = evaluation.params.areaRng[:1]
         evaluation.params.areaRngLbl = ["all"]
-        evaluation.params.maxDets = evaluation.params.maxDets[-1:]
+        evaluation.params.maxDets = [limits.MAX_DETECTIONS]
         evaluation.evaluate()
         evaluation.accumulate()
     return evaluation

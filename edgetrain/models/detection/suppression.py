@@ -18,9 +18,9 @@ from edgetrain.common.array_types import Float64
 BLOCK: Final = 64
 #: Boxes with a lower score are part of no average. It is fixed, so that a box does not depend on a request's threshold.
 MIN_AVERAGED_SCORE: Final = 0.01
-#: A detector that averages boxes decodes only this many cells, those with the best scores.
-#: A weak detector has thousands above `MIN_AVERAGED_SCORE`.
-MAX_AVERAGED_CELLS: Final = 1_500
+#: A detector that averages boxes decodes only the cells with the best scores: this many for each object that it may
+#: report. A weak detector has thousands above `MIN_AVERAGED_SCORE`.
+AVERAGED_CELLS_PER_OBJECT: Final = 15
 
 
 def overlaps(some: Float64, boxes: Float64) -> Float64:

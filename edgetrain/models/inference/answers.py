@@ -12,6 +12,7 @@ such as `classification`.
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
+from itertools import zip_longest
 from typing import Any, Final, Self
 
 import numpy as np
@@ -19,6 +20,7 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
 from edgetrain.common.decisions import decide_classes
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import Kind
 from edgetrain.contracts.drift import Counts
 from edgetrain.contracts.heads import Head, locate_heads
@@ -46,6 +48,7 @@ class Answers:
         values: probabilities or predicted numbers, [instances, *steps, labels]. For a detector, the best score of each
             class.
         detections: a detector's objects in each image.
+        cut_scores: for each image, the best score among the objects that a limit has left out, or None.
         notes: sentences for the caller. Those about reading the input come first, and those about `outliers` last.
         lines: each row's line in its file, if the rows came from one.
         spans: where each window lies in its recording.
@@ -63,12 +66,37 @@ class Answers:
     instances: tuple[int, ...] = ()
     outliers: tuple[Outliers, ...] = ()
     counts: Counts | None = None
+    cut_scores: tuple[float | None, ...] = ()
 
     @property
     def reading_notes(self) -> tuple[str, ...]:
         """Return the notes that are not about outliers."""
         # The notes about outliers are the last ones.
         return self.notes[: len(self.notes) - len(describe_outliers(self.outliers))]
+
+    @property
+    def cut_rows(self) -> tuple[int, ...]:
+        """Return the positions of the images that have more objects than are reported."""
+        return tuple(row for row, score in enumerate(self.cut_scores) if score is not None)
+
+    def describe_cut(self, names: str = "an image") -> tuple[str, ...]:
+        """Return a note if a limit has left out objects. `names` are those of the images in `cut_rows`."""
+        if self.detections is None or not self.cut_rows:
+            return ()
+        reported = counted(len(self.detections[self.cut_rows[0]]), "object")
+        return (f"The answer for {names} is cut off after the best {reported}, although more reach the minimum score",)
+
+    def narrow_detections(self, min_score: float, most: int | None = None) -> Self:
+        """Return a detector's answers with at most `most` objects in an image, and none below `min_score`."""
+        kept = []
+        cut_scores = []
+        for found, earlier_cut in zip_longest(self.detections or (), self.cut_scores):
+            confident = tuple(detection for detection in found if detection.score >= min_score)
+            kept.append(confident[:most])
+            cut = confident[most].score if most is not None and len(confident) > most else earlier_cut
+            cut_scores.append(cut if cut is not None and cut >= min_score else None)
+        values = compute_best_scores(kept, len(self.interface.labels))
+        return replace(self, values=values, detections=tuple(kept), cut_scores=tuple(cut_scores))
 
     def note_outliers(self, outliers: tuple[Outliers, ...]) -> Self:
         """Return the answers with these outliers and their notes."""
@@ -127,7 +155,8 @@ class Answers:
         if self.detections is not None:
             return [
                 {"objects": [_format_detection(labels, detection) for detection in detections]}
-                for detections in self.detections
+                | ({"is_cut": True} if row in self.cut_rows else {})
+                for row, detections in enumerate(self.detections)
             ]
         if kind == "regression":
             # Going through text gives the shortest decimal of each float32: 0.1, and not 0.10000000149011612.
@@ -153,8 +182,8 @@ class Answers:
         body: dict[str, Any] = {"predictions": self.to_documents()}
         if self.lines is not None:
             body["lines"] = [*self.lines]
-        if self.notes:
-            body["notes"] = [*self.notes]
+        if notes := [*self.describe_cut(), *self.notes]:
+            body["notes"] = notes
         return body
 
 
@@ -186,10 +215,10 @@ def collect_detections(
         min_score: objects with a lower score are dropped.
         most: how many objects of an image are kept at most; None keeps all.
     """
-    kept = tuple(
-        tuple(detection for detection in detections[:most] if detection.score >= min_score) for detections in found
+    whole = tuple(map(tuple, found))
+    return Answers(interface, compute_best_scores(whole, len(interface.labels)), whole).narrow_detections(
+        min_score, most
     )
-    return Answers(interface, compute_best_scores(kept, len(interface.labels)), kept)
 
 
 def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_probabilities: bool = False) -> Float64:
@@ -236,7 +265,9 @@ def parse_answers(
             tuple(Detection(places[one["label"]], one["score"], *one["box"]) for one in document["objects"])
             for document in documents
         )
-        return Answers(interface, compute_best_scores(found, len(interface.labels)), found, tuple(notes))
+        # A reply does not have the score of the first missing object, which is at most that of the last reported one.
+        cut_scores = tuple(one["objects"][-1]["score"] if one.get("is_cut") else None for one in documents)
+        return replace(collect_detections(interface, found), notes=tuple(notes), cut_scores=cut_scores)
     field = "values" if interface.kind == "regression" else "probabilities"
     # [instances, labels, *steps], from which the labels move back to the end.
     values = np.array([[*document[field].values()] for document in documents], np.float64)

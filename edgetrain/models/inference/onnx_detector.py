@@ -31,7 +31,7 @@ from edgetrain.models.inference.onnx_model import OnnxModel
 class OnnxDetector(OnnxModel):
     """A graph that returns boxes. Not thread-safe.
 
-    It has `detect`, `labels` and `min_score` as `Detector` does, which runs LiteRT models, but no `spec`.
+    It has `detect`, `labels`, `min_score` and `max_detections` as `Detector` does for LiteRT, but no `spec`.
     """
 
     def __init__(
@@ -62,6 +62,7 @@ class OnnxDetector(OnnxModel):
         self._size = shape
         self.labels = labels
         self.min_score = min_score
+        self.max_detections = limits.MAX_DETECTIONS
         #: The output that a self-test compares.
         self.tested_output = OUTPUT_NAMES[box_format][0]
 
@@ -77,7 +78,7 @@ class OnnxDetector(OnnxModel):
 
             rgb = resize(rgb, *self._size[:2])
         threshold = self.min_score if min_score is None else min_score
-        return select_detections(self.find_candidates(rgb), threshold, max_detections or limits.MAX_DETECTIONS)
+        return select_detections(self.find_candidates(rgb), threshold, max_detections or self.max_detections)
 
     def find_candidates(self, example: Array) -> Candidates:
         """Return all boxes that the graph outputs, before the score threshold and our non-maximum suppression.

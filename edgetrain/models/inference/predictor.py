@@ -22,7 +22,7 @@ from typing import Final, TypeVar
 import numpy as np
 from pydantic import ValidationError
 
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import Words
 from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, Contract, TaskSpec
@@ -208,10 +208,11 @@ class Predictor:
             # A box never suppresses one with a higher score. So one search, with the lower threshold and room for
             # enough boxes, can be filtered for both.
             callers_score = detector.min_score if min_score is None else min_score
-            most = max(max_detections, limits.MAX_DETECTIONS) if max_detections else max_detections
-            found = self._run_model(examples, min(callers_score, detector.min_score), most).detections or ()
-            answers = collect_detections(self.interface, found, callers_score, max_detections)
-            counted_answers = collect_detections(self.interface, found, detector.min_score)
+            callers_limit = max_detections or detector.max_detections
+            most = max(callers_limit, detector.max_detections)
+            found = self._run_model(examples, min(callers_score, detector.min_score), most)
+            answers = found.narrow_detections(callers_score, callers_limit)
+            counted_answers = found.narrow_detections(detector.min_score, detector.max_detections)
         values = measured.collect_values()
         if outliers := monitor.find_outliers(values, examples.name_row):
             answers = answers.note_outliers(outliers)
@@ -226,11 +227,13 @@ class Predictor:
             # The answers get the encoder's notes, and each example's origin: its line, its times, and its recording.
             answers = replace(self._compute_answers(examples), notes=examples.notes, lines=examples.lines)
             return replace(answers, spans=examples.spans, instances=examples.instances)
+        most = max_detections or self.detector.max_detections
+        # One object more than the limit shows whether the answer is cut.
         found = tuple(
-            self.detector.detect(examples.x[row], min_score=min_score, max_detections=max_detections)
+            self.detector.detect(examples.x[row], min_score=min_score, max_detections=most + 1)
             for row in range(len(examples.x))
         )
-        return collect_detections(self.interface, found)
+        return collect_detections(self.interface, found, most=most)
 
     def largest_tensor(self) -> int:
         """Return the bytes of the model's largest intermediate result, or of a larger weight."""

@@ -45,6 +45,7 @@ class Detector:
         self.spec = _read_spec(folder / keys.DETECTOR_FILE)
         self.labels = self.spec.labels
         self.min_score = self.spec.min_score
+        self.max_detections = self.spec.max_detections
         input_spec = self.spec.input
         self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter

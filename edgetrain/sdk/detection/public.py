@@ -41,12 +41,14 @@ class LocalDetector:
         """
         from edgetrain.models.inference.predictor import Predictor
         from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
+        from edgetrain.sdk.models.saved_files import enter_job_folder
 
-        check_model_files(from_home(folder), FOR_PREDICTIONS)
+        path = enter_job_folder(from_home(folder))
+        check_model_files(path, FOR_PREDICTIONS)
         # Only a folder with one of these two descriptions can be a detector's. The loaded model then shows whether it
         # is.
-        is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
-        if not is_described or (predictor := Predictor(from_home(folder))).detector is None:
+        is_described = any((path / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
+        if not is_described or (predictor := Predictor(path)).detector is None:
             raise UsageError(
                 f"{folder} has no {keys.DETECTOR_FILE}: "
                 'expected the folder of deployment.models.download("detection", folder)'
@@ -57,7 +59,7 @@ class LocalDetector:
     def detect(self, image: Any, *, min_score: float | None = None) -> Sequence[DetectedDocument]:
         """Return the objects in an image, best first.
 
-        An image far outside the training data gives a `UserWarning`.
+        An image far outside the training data, or with more objects than the version reports, gives a `UserWarning`.
 
         Args:
             image: A file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
@@ -67,8 +69,8 @@ class LocalDetector:
         answers = self._predictor.detect_objects(
             read_rgb(OwnImage(read_image_bytes(image))), min_score, None, count=False
         )
-        for outlier in answers.outliers:
-            warnings.warn(outlier.remark, stacklevel=2)
+        for note in (*answers.describe_cut("this image"), *(outlier.remark for outlier in answers.outliers)):
+            warnings.warn(note, stacklevel=2)
         # `answers.detections` has the objects of each example, and here there is only one example.
         return label_detections([one for found in answers.detections or () for one in found], self._labels)
 

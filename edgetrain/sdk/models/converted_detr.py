@@ -62,6 +62,6 @@ def _encode_spec(task: str) -> bytes:
         decoder=decoder_of(detr.INPUT, detr.QUERIES),
         min_score=detr.MIN_SCORE,
         iou=detr.IOU,
-        max_detections=limits.MAX_DETECTIONS,
+        max_detections=limits.USUAL_DETECTIONS,
     )
     return (spec.model_dump_json(indent=2) + "\n").encode()

@@ -13,6 +13,7 @@ from typing import NoReturn
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
 from edgetrain.sdk.models.documents import DownloadDocument
+from edgetrain.sdk.models.saved_files import enter_job_folder
 from edgetrain.sdk.models.saving import Format, FormatName, save_model
 from edgetrain.sdk.models.sources import open_saved_folder
 from edgetrain.sdk.models.staged_models import StagedModel
@@ -49,7 +50,7 @@ def export(
     """
     wanted = Format(format or "files", columns, None if images is None else from_home(images))
     session = open_offline_session(choose_reporter(progress))
-    saved = from_home(model)
+    saved = enter_job_folder(from_home(model))
     source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
     if folder is not None:
         place = from_home(folder)

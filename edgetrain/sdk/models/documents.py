@@ -113,7 +113,9 @@ class DetectionsDocument(Document):
     height: int
     detections: tuple[DetectedDocument, ...] = Field(description="Best first.")
     out: str | None = Field(description="The image file with boxes.")
-    notes: tuple[str, ...] | None = optional("Only if the image is far outside the training data.")
+    notes: tuple[str, ...] | None = optional(
+        "Only if the answer is cut off, or the image is far outside the training data."
+    )
 
 
 class LookedAt(Document):

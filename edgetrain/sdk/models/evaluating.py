@@ -26,7 +26,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.paths import from_home
-from edgetrain.contracts import SAMPLE_WEIGHT, Manifest, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.onnx_checks import OnnxCheck
@@ -60,7 +60,14 @@ from edgetrain.sdk.models.exports import Exporter, NoExport
 from edgetrain.sdk.models.folder_checks import FOR_EVALUATIONS, check_model_files
 from edgetrain.sdk.models.labelled_files import LabelledExamples, read_labelled, read_own_data
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
-from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES, find_version_folder
+from edgetrain.sdk.models.saved_files import (
+    BUCKET,
+    EXPORT_FOLDER,
+    ONNX_FILES,
+    enter_job_folder,
+    find_version_folder,
+    read_folder_manifest,
+)
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainedExamples
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.comparison.on_test_set import NotComparable, measure_by_names
@@ -94,7 +101,7 @@ def evaluate(
     Raises:
         UsageError: The folder has no model, or the files do not fit it.
     """
-    folder = from_home(model)
+    folder = enter_job_folder(from_home(model))
     version = find_version_folder(folder)
     check_model_files(version, FOR_EVALUATIONS)
     trained = TrainedExamples.read_saved(folder, version)
@@ -139,8 +146,7 @@ def evaluate_folder(
     # There are three phases: read the version's description; read the examples and measure them, with `model.tflite` or
     # else with the training program; and add the caveats and the verdict.
     spec = parse_record(read(keys.SPEC_FILE), keys.SPEC_FILE, TaskSpec)
-    has_manifest = (folder / keys.MANIFEST_FILE).is_file()
-    manifest = parse_record(read(keys.MANIFEST_FILE), keys.MANIFEST_FILE, Manifest) if has_manifest else None
+    manifest = read_folder_manifest(folder)
     version = None if manifest is None else manifest.version
     # The files may come from new clients, so they are compared with the result for new clients, if there is one.
     published = None if manifest is None else read_published_result(manifest, is_imported=False)

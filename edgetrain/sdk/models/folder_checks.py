@@ -11,10 +11,8 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.common.pieces import sha256_of_file
-from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, UsageError
-from edgetrain.sdk.models.saved_files import ONNX_FILES, read_checksums
-from edgetrain.storage.base import parse_record
+from edgetrain.sdk.models.saved_files import ONNX_FILES, read_checksums, read_folder_manifest
 
 #: The files that a prediction may read, and those that an evaluation may.
 FOR_PREDICTIONS: Final = (
@@ -51,14 +49,11 @@ def make_changed_error(file: Path) -> UsageError:
 
 
 def _read_manifest_checksums(folder: Path) -> dict[str, str]:
-    file = folder / keys.MANIFEST_FILE
-    if not file.is_file():
-        return {}
     try:
-        manifest = parse_record(file.read_bytes(), str(file), Manifest)
+        manifest = read_folder_manifest(folder)
     except DataInvalid as error:
         raise UsageError(f"{error}: save the model again, or download it") from error
-    return {entry.name: entry.sha256 for entry in manifest.files}
+    return {} if manifest is None else {entry.name: entry.sha256 for entry in manifest.files}
 
 
 def _check_file(file: Path, sha256: str | None) -> None:

@@ -33,7 +33,7 @@ from edgetrain.sdk.data.task_data import make_current
 from edgetrain.sdk.data.trained_tests import describe_trained_tests, store_marked
 from edgetrain.sdk.models.documents import PretrainedDocument
 from edgetrain.sdk.models.example_hashes import ExampleHashes, name_hashes_file
-from edgetrain.sdk.models.saved_files import BUCKET
+from edgetrain.sdk.models.saved_files import BUCKET, enter_job_folder
 from edgetrain.sdk.models.sources import open_saved_folder
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.session import Session
@@ -58,6 +58,7 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         SelfTestFailed: its model does not give the answers that it gave then.
         InvalidRunInput: the task's data have a privacy budget.
     """
+    folder = enter_job_folder(folder)
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as temporary:
         # Both calls get None for the task's code, which is needed only to convert a model into other formats.
         model = StagedModel(Path(temporary), None, session.reporter.note)

@@ -31,10 +31,11 @@ from edgetrain.common.decisions import decide_classes
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.figures import counted
+from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, UNFIT, cut_long_lists, shortened
-from edgetrain.contracts import Kind, Manifest
+from edgetrain.contracts import Kind
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.trainers import without_onnx
@@ -55,8 +56,8 @@ from edgetrain.sdk.models.head_predictions import list_head_columns, split_predi
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.prediction_arrays import make_array, make_frame
 from edgetrain.sdk.models.recording_notes import RecordingNotes
+from edgetrain.sdk.models.saved_files import enter_job_folder, read_folder_manifest
 from edgetrain.sdk.wording.boundary import word_for_python
-from edgetrain.storage.base import parse_record
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
@@ -324,8 +325,8 @@ def _predict_opened(
     """Yield the batches of a loaded model, each with the `version`."""
     # A single number as threshold belongs to the rarer of two classes, which only the manifest shows.
     rare = None
-    if thresholds is not None and (manifest := folder / keys.MANIFEST_FILE).is_file():
-        rare = find_rare_class(parse_record(manifest.read_bytes(), keys.MANIFEST_FILE, Manifest))
+    if thresholds is not None and (manifest := read_folder_manifest(folder)) is not None:
+        rare = find_rare_class(manifest)
     answer = replace_answers_thresholds(predictor.answer_examples, predictor.interface, thresholds, rare)
     batches = answer_in_batches(predictor.encoder, rows, answer)
     return (replace(batch, version=version) for batch in batches)
@@ -392,7 +393,7 @@ def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
 
 def _find_model_folder(model: str | Path) -> Path:
     """Return the folder with the model's files. A simulation has a `model.tflite` among its published versions."""
-    folder = from_home(model)
+    folder = enter_job_folder(from_home(model))
     found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
     # A simulation's folder has a copy of ModelsBucket in `models`, so a version is in `models/models/TASK/VERSION`.
     found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
@@ -458,17 +459,19 @@ def answer_in_batches(
         for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
             if held is not None:
                 yield held
-            answers = answer(replace(batch, files=tuple(part.files or ())))
+            named = replace(batch, files=tuple(part.files or ()))
+            answers = answer(named)
             # Recordings that were given as bytes have no file names, so their positions (`instances`) are used.
             files = tuple(part.files or map(str, batch.instances))
             outliers = join_outliers([*outliers, *answers.outliers])
             times = _collect_span_fields(batch.spans)
+            cut = answers.describe_cut(listed([named.name_row(row) for row in answers.cut_rows]))
             held = Predictions(
                 answers.labels,
                 answers.values,
                 tuple(name or "" for name in answers.choose_classes()) if has_class else None,
                 np.arange(done, done + len(batch)) if batch.table is None else batch.table.lines,
-                (*parts.notes, *map(cut_long_lists, batch.notes), *_explain_outweighed_classes(answers)),
+                (*parts.notes, *map(cut_long_lists, batch.notes), *cut, *_explain_outweighed_classes(answers)),
                 # A single file is repeated for each of its rows.
                 files * len(batch) if len(files) == 1 else files or None,
                 answers.detections,

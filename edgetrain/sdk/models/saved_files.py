@@ -15,6 +15,7 @@ import json
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -24,9 +25,9 @@ from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.names import listed
 from edgetrain.common.whole_files import explain_write_errors, write_files
 from edgetrain.common.whole_folders import FolderUpdate, list_files, update_folder
-from edgetrain.contracts import Manifest, TaskSpec
-from edgetrain.errors import UsageError
-from edgetrain.storage.base import Record
+from edgetrain.contracts import FileEntry, Manifest, TaskSpec, TrainedModel
+from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.storage.base import Record, parse_record
 
 RECORD_FILE: Final = ".edgetrain-saved.json"
 REPORT_FILE: Final = "report.html"
@@ -37,6 +38,8 @@ CHOICES_FILE: Final = "personal_models.csv"
 INNER_CLIENTS: Final = "clients"
 #: The subfolder in which a saved simulation keeps what a deployment keeps in ModelsBucket, with the keys as paths.
 BUCKET: Final = "models"
+#: The subfolder in which `edgetrain train --local` leaves its model, next to the job's input.
+JOB_MODEL: Final = "model"
 #: The subfolder for what a trainer's `export` writes.
 EXPORT_FOLDER: Final = "export"
 #: The list of that subfolder's files, which earlier releases have written in place of the record.
@@ -92,6 +95,43 @@ def check_replaceable(folder: Path, names: Collection[str]) -> None:
     with explain_write_errors(folder):
         own = find_own_files(folder)
         _refuse_users_files(folder, (name for name in (*PARTS, *names) if name not in own))
+
+
+def enter_job_folder(folder: Path) -> Path:
+    """Return the model's subfolder if `folder` is the `--out` of `edgetrain train --local`, and otherwise `folder`."""
+    has_model = any((folder / name).is_file() for name in DEFINING_FILES)
+    is_job = (folder / "input" / "config").is_dir() and (folder / JOB_MODEL / keys.SPEC_FILE).is_file()
+    return folder / JOB_MODEL if is_job and not has_model else folder
+
+
+def read_folder_manifest(folder: Path) -> Manifest | None:
+    """Return the manifest in a model's folder, or None if it has none. That of a training job is converted.
+
+    Raises:
+        DataInvalid: the file is damaged.
+    """
+    file = folder / keys.MANIFEST_FILE
+    if not file.is_file():
+        return None
+    try:
+        return parse_record(file.read_bytes(), str(file), Manifest)
+    except DataInvalid:
+        if (trained := _parse(file, TrainedModel)) is None:
+            raise
+        return describe_job_output(trained)
+
+
+def describe_job_output(trained: TrainedModel) -> Manifest:
+    """Return a training job's manifest as that of a first version, which has only the files at the folder's top."""
+    files = (one for one in trained.files if "/" not in one.name)
+    return Manifest(
+        task=trained.task,
+        version=1,
+        created_at=datetime.now(UTC).isoformat(timespec="milliseconds"),
+        files=tuple(FileEntry(name=one.name, key="", sha256=one.sha256, size=one.size) for one in files),
+        metrics=trained.metrics,
+        lineage={"architecture": "central", **({} if trained.quality is None else trained.quality.to_lineage())},
+    )
 
 
 def find_version_folder(folder: Path) -> Path:

@@ -176,11 +176,11 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
         from edgetrain.sdk.models.onnx_forms import write_onnx
 
         write_onnx(model, by_column=wanted.columns)
-    _describe_for_other_programs(model, folder)
+    describe_for_other_programs(model, folder)
     return Saved(files, failure=failure)
 
 
-def _describe_for_other_programs(model: StagedModel, folder: Path) -> None:
+def describe_for_other_programs(model: StagedModel, folder: Path) -> None:
     """Write what a program needs to know to run the model without Edgetrain."""
     from edgetrain.sdk.models.usage.writing import write_usage
 

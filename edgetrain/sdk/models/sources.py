@@ -41,11 +41,12 @@ from edgetrain.sdk.models.saved_files import (
     find_own_files,
     find_version_folder,
     read_checksums,
+    read_folder_manifest,
     read_task_name,
 )
 from edgetrain.sdk.models.saving import Format, save_model
 from edgetrain.sdk.models.staged_models import StagedModel
-from edgetrain.storage.base import ObjectStore, parse_record
+from edgetrain.storage.base import ObjectStore
 from edgetrain.tasks.registry import task_names
 
 if TYPE_CHECKING:
@@ -227,8 +228,7 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
     if shared is not None and (folder / keys.CLIENT_FILE).is_file():  # only the simulation's folder has a record of it
         files.setdefault(keys.CLIENT_FILE, (folder / keys.CLIENT_FILE, None))
     architectures = [] if shared is None else [shared / keys.ARCHITECTURE_FILE]
-    if (version / keys.MANIFEST_FILE).is_file():
-        manifest = parse_record((version / keys.MANIFEST_FILE).read_bytes(), keys.MANIFEST_FILE, Manifest)
+    if (manifest := read_folder_manifest(version)) is not None:
         if any(Path(entry.name).name != entry.name for entry in manifest.files):
             raise UsageError(f"{version / keys.MANIFEST_FILE} names a file in another folder: save the model again")
         files |= {entry.name: (version / entry.name, entry.sha256) for entry in manifest.files}

@@ -20,6 +20,7 @@ from edgetrain.common.random_state import random_state_kept
 from edgetrain.contracts import FileEntry, Manifest, TaskSpec
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.federated.weights import decode_as_views
+from edgetrain.sdk.models.saved_files import read_folder_manifest
 from edgetrain.storage.base import parse_record
 from edgetrain.tasks.base import Task
 
@@ -54,8 +55,7 @@ class StagedModel:
     @cached_property
     def manifest(self) -> Manifest | None:
         """The version's manifest. A personal model has none."""
-        body = self.read(keys.MANIFEST_FILE)
-        return None if body is None else parse_record(body, keys.MANIFEST_FILE, Manifest)
+        return read_folder_manifest(self.folder)
 
     def read(self, name: str) -> bytes | None:
         """Return a file, or None if it is missing."""

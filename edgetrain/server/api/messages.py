@@ -53,7 +53,9 @@ class Prediction(Contract):
             "the box is in shares of the upright image's width and height."
         )
     )
-    notes: tuple[str, ...] | None = optional("Only if the image is far outside the training data.")
+    notes: tuple[str, ...] | None = optional(
+        "Only if the answer is cut off, or the image is far outside the training data."
+    )
 
 
 class Labels(Contract):

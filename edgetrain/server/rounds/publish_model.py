@@ -48,7 +48,7 @@ from edgetrain.federated.privacy.example_origins import add_example_lineage
 from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode_as_views, encode
-from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.detection.centres import MIN_SCORE, count_max_detections
 from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
@@ -278,7 +278,7 @@ def _build_version_files(
         if (test := make_self_test(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = _set_detector_threshold(read_built(keys.DETECTOR_FILE), min_score)
+            files[keys.DETECTOR_FILE] = _complete_detector(read_built(keys.DETECTOR_FILE), spec, min_score)
     if stores.runs.find(reference := keys.round_reference(run.run_id, last.results_round)) is not None:
         files[keys.REFERENCE_FILE] = stores.runs.get(reference)
     # Both are stored as the version's LICENSE. NOTICES comes last and wins: a program has it only if its own LICENSE
@@ -289,12 +289,14 @@ def _build_version_files(
     return files
 
 
-def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
-    """Return a detector's JSON description with `min_score` as its score threshold; unchanged if that is None."""
-    if min_score is None:
-        return detector
-    chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
-    return (chosen.model_dump_json(indent=2) + "\n").encode()
+def _complete_detector(detector: bytes, spec: TaskSpec, min_score: float | None) -> bytes:
+    """Return a detector's JSON description with the limit by which it was measured, and with `min_score` if given."""
+    built = DetectorSpec.model_validate_json(detector)
+    # A stored program may have been built with a lower limit.
+    chosen = built.model_copy(update={"max_detections": count_max_detections(spec)})
+    if min_score is not None:
+        chosen = chosen.model_copy(update={"min_score": min_score})
+    return detector if chosen == built else (chosen.model_dump_json(indent=2) + "\n").encode()
 
 
 def _store_version_file(

@@ -202,7 +202,7 @@ def _parameter_rows() -> list[Row]:
         "min_score=%D9%A1": "min_score in Arabic digits",
         "min_score=0.5&min_score=0.6": "min_score twice",
         "max_detections=0": "max_detections below 1",
-        "max_detections=101": "max_detections above 100",
+        "max_detections=257": "max_detections above 256",
         "max_detections=1.5": "max_detections is no whole number",
         "max_detections=1_0": "max_detections as Python writes it",
         "max_detections=99999999999999999999": "max_detections of 20 digits",

@@ -404,7 +404,7 @@ def test_a_bad_sample_is_the_users_mistake(edgetrain_, federation, tmp_path):
 def trainer(monkeypatch, tmp_path):
     calls = []
 
-    def train_locally(task, folder, *, epochs=None, progress, **settings):
+    def train_locally(task, folder, *, epochs=None, progress, prepare, **settings):
         calls.append(settings)
         progress(f"{task} for {epochs} epochs")
         return SimpleNamespace(metrics={"accuracy": 0.97, "loss": 0.1}, folder=folder, seconds=3.0, quality=None)

@@ -162,6 +162,8 @@ def replace_job(stage: Stage) -> None:
             file.write_text(trained.model_dump_json())
 
     stage.patch.setattr(local, "_run_job_process", run_job)
+    # This job leaves no model that could be completed.
+    stage.patch.setattr("edgetrain.sdk.simulation.local_trainings.LocalVersion.prepare", lambda *_, **__: None)
 
 
 def copy_earlier_application(stage: Stage) -> None:

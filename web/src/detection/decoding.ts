@@ -3,9 +3,10 @@
  * vectors compare them).
  */
 
+import { USUAL_DETECTIONS } from "../limits";
 import type { Box, Detection } from "./boxes";
 import type { DetectorSpec, SsdDecoder } from "./spec";
-import { averageBoxes, type Cell, MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, suppress } from "./suppression";
+import { AVERAGED_CELLS_PER_OBJECT, averageBoxes, type Cell, MIN_AVERAGED_SCORE, suppress } from "./suppression";
 
 const MAX_EXPONENT = 30;
 
@@ -16,6 +17,20 @@ export interface RawOutputs {
 }
 
 export class NotFinite extends Error {}
+
+/** Return the detections within the detector's limit, and a note if it has left out others (as `describe_cut` does). */
+export function answerOf(
+  outputs: RawOutputs,
+  anchors: Float64Array,
+  spec: DetectorSpec,
+  minScore: number,
+): { detections: Detection[]; notes: string[] } {
+  const most = spec.maxDetections;
+  // One object more than the limit shows whether the answer is cut.
+  const found = detectionsOf(outputs, anchors, spec, { minScore, maxDetections: most + 1 });
+  const note = `The answer for this image is cut off after the best ${most} objects, although more reach the minimum score`;
+  return { detections: found.slice(0, most), notes: found.length > most ? [note] : [] };
+}
 
 /** Return the detections, the best first. Throws `NotFinite` if an output is NaN or infinite. */
 export function detectionsOf(
@@ -43,7 +58,8 @@ export function detectionsOf(
     }
   }
   if (averageIou !== undefined) {
-    cells.sort((one, other) => other.box.score - one.box.score).splice(MAX_AVERAGED_CELLS);
+    const maxCells = AVERAGED_CELLS_PER_OBJECT * Math.max(spec.maxDetections, USUAL_DETECTIONS);
+    cells.sort((one, other) => other.box.score - one.box.score).splice(maxCells);
   }
   const enough = cells
     .map(({ box }) => box)

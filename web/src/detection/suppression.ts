@@ -7,8 +7,8 @@ import { type Box, type Detection, overlap } from "./boxes";
 
 /** Boxes with a lower score are part of no average. */
 export const MIN_AVERAGED_SCORE = 0.01;
-/** A detector that averages boxes looks only at this many cells, the best ones. */
-export const MAX_AVERAGED_CELLS = 1500;
+/** A detector that averages boxes looks only at the best cells: this many for each object that it may report. */
+export const AVERAGED_CELLS_PER_OBJECT = 15;
 
 export interface Suppression {
   readonly iou: number;

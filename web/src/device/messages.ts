@@ -20,6 +20,7 @@ export type Request =
   | { readonly id: number; readonly do: "detect"; readonly image: Blob; readonly minScore: number };
 
 export interface DeviceResult {
+  readonly notes: readonly string[];
   readonly detections: readonly Detection[];
   /** Time from the encoded JPEG to the boxes. */
   readonly milliseconds: number;

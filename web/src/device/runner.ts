@@ -3,7 +3,7 @@
 import { type CompiledModel, loadAndCompile, Tensor } from "@litertjs/core";
 
 import { ssdAnchors } from "../detection/anchors";
-import { detectionsOf } from "../detection/decoding";
+import { answerOf } from "../detection/decoding";
 import { type Pixels, resize } from "../detection/resize";
 import type { DetectorSpec } from "../detection/spec";
 import { exampleOfLevels, hasLevels } from "../prediction/levels";
@@ -55,7 +55,7 @@ export class Runner {
     const outputs = await this.#run(scaled(resize(await pixelsOf(image), height, width), spec));
     const raw = { boxes: named(outputs, spec.decoder.boxes), logits: named(outputs, spec.decoder.logits) };
     return {
-      detections: detectionsOf(raw, this.#anchors, spec, { minScore }),
+      ...answerOf(raw, this.#anchors, spec, minScore),
       milliseconds: performance.now() - started,
     };
   }

@@ -56,9 +56,9 @@ function askDevice(device: Device<Spec>, task: ServedTask, reference: Reference 
     (await device.logits(input)).map((logits) => answerOfLogits(task, logits));
   return async (input, progress, signal) => {
     if (input instanceof Blob && "decoder" in spec) {
-      const objects = (await device.detect(input, spec.minScore)).detections;
+      const { detections: objects, notes } = await device.detect(input, spec.minScore);
       const outliers = reference === null ? [] : findOutliers(await device.readImage(input));
-      return { answers: [{ labels: task.labels, values: [], objects }], notes: [], outliers, version };
+      return { answers: [{ labels: task.labels, values: [], objects }], notes, outliers, version };
     }
     const read = input instanceof Blob ? await device.readImage(input) : input;
     const { x, notes } = read instanceof Float32Array ? { x: read, notes: [] } : encode(columnsOf(spec), read);

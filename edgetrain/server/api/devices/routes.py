@@ -65,6 +65,10 @@ ANY_MODEL: Final = {
         "`averaged` if the device applies `average_iou` in a detector.json; "
         "without it, it gets no detector that has one"
     ),
+    "X-Objects": (
+        "`many` if the device accepts a `max_detections` above 100 in a detector.json; "
+        "without it, it gets no detector that has one"
+    ),
     "X-Columns": "`text` if the device hashes columns of free text; without it, it gets no model that has one",
     "X-Inputs": (
         "the kinds of input that the device reads, such as `logs,audio`; without it, only tables, arrays and images"

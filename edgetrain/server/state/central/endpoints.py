@@ -87,7 +87,7 @@ class EndpointAnswer:
     """The detections in an image.
 
     `rows` are [class, score, xmin, ymin, xmax, ymax], best first. `version` is the live version, if the endpoint named
-    it. There are `notes` if the image is far outside the training data.
+    it. There are `notes` if they are cut off, or if the image is far outside the training data.
     """
 
     rows: list[list[int | float]]

@@ -21,7 +21,7 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
 from edgetrain.contracts.devices import RolloutDocument, StagePlan, Stages
@@ -125,12 +125,8 @@ class Rollouts:
             warning = f"{warning or ''} {on_trial.summary}".strip()
         key = next((entry.key for entry in manifest.files if entry.name == keys.SPEC_FILE), None)
         spec = None if key is None or is_detector(manifest) else read_record(self.models, key, TaskSpec)
-        # Earlier devices refuse a detector that averages overlapping boxes (see `_mark_needs`).
-        averages = any(
-            read_record(self.models, entry.key, DetectorSpec).average_iou is not None
-            for entry in manifest.files
-            if entry.name == keys.DETECTOR_FILE
-        )
+        detector_key = next((entry.key for entry in manifest.files if entry.name == keys.DETECTOR_FILE), None)
+        detector = None if detector_key is None else read_record(self.models, detector_key, DetectorSpec)
         candidates = self._find_candidates(manifest.task)
 
         def changed(current: Rollout | None) -> Rollout:
@@ -150,7 +146,7 @@ class Rollouts:
                 rollout = set_percent(rollout, max(percent, least), candidates, self.now())
             else:
                 rollout = self._add_stages(rollout, current, plan, comparison, candidates)
-            return _mark_needs(rollout, current, manifest, spec, averages=averages)
+            return _mark_needs(rollout, current, manifest, spec, detector=detector)
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
         remarks = {"notice": describe_device_audience(apply_lapse(manifest, self.models.get)), "warning": warning}
@@ -321,12 +317,12 @@ def _mark_needs(
     new: Manifest | None,
     spec: TaskSpec | None = None,
     *,
-    averages: bool = False,
+    detector: DetectorSpec | None = None,
 ) -> Rollout:
     """Return a roll-out that lists which of its versions need a feature that some devices lack.
 
     The API uses the lists to offer a version only to devices that can run it. The marks of the `current` roll-out are
-    carried over, and those of a `new` version are added. `averages` says whether that version averages its boxes.
+    carried over, and those of a `new` version are added. `detector` is that version's `detector.json`, if any.
     """
     # Each set has the versions that need one feature, which earlier devices lack. Only the roll-out's version and its
     # previous one are kept in the end.
@@ -343,8 +339,11 @@ def _mark_needs(
     if new and spec and spec.text_inputs:
         texts.add(new.version)
     averaging = {*((current and current.averaging_models) or ())}
-    if new and averages:
+    if new and detector and detector.average_iou is not None:
         averaging.add(new.version)
+    many_objects = {*((current and current.many_object_models) or ())}
+    if new and detector and detector.max_detections > limits.USUAL_DETECTIONS:
+        many_objects.add(new.version)
     deciding = {*((current and current.threshold_models) or ())}
     if new and spec and spec.thresholds:
         deciding.add(new.version)
@@ -363,6 +362,7 @@ def _mark_needs(
         "learner_models": learners & ordered,
         "text_models": texts & ordered,
         "averaging_models": averaging & ordered,
+        "many_object_models": many_objects & ordered,
         "threshold_models": deciding & ordered,
         "shaped_models": shaped & ordered,
     }

@@ -236,22 +236,31 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
     assert device.models.running.version == 2
 
 
-def test_a_device_that_cannot_average_boxes_keeps_its_version_and_is_told_why(machine, cloud, monkeypatch):
-    averaging = json.dumps(json.loads(detector("thing")) | {"average_iou": 0.6}).encode()
+@pytest.mark.parametrize(
+    ("setting", "header", "lack", "reason"),
+    [
+        ({"average_iou": 0.6}, "AVERAGES_BOXES", "average_boxes", "averages overlapping boxes"),
+        ({"max_detections": 128}, "REPORTS_MANY_OBJECTS", "many_objects", "reports more than 100 objects in an image"),
+    ],
+)
+def test_a_device_that_cannot_run_a_detector_keeps_its_version_and_is_told_why(
+    machine, cloud, monkeypatch, setting, header, lack, reason
+):
+    newer = json.dumps(json.loads(detector("thing")) | setting).encode()
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "AVERAGES_BOXES", {})
+        earlier.setattr(api, header, {})
         cloud.roll_out(1)
         device = machine.start()
         device.sync()
         for version in (2, 3):
-            files = {keys.MODEL_FILE: b"good", keys.DETECTOR_FILE: averaging}
+            files = {keys.MODEL_FILE: b"good", keys.DETECTOR_FILE: newer}
             cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
         cloud.rollouts.roll_back("objects")
         cloud.now += timedelta(days=2).total_seconds()
         device.sync()
     (report,) = list_devices(cloud.devices).devices[0].tasks
-    assert (report.version, report.failure, report.lacks) == (1, None, "average_boxes")
-    assert "version 2 averages overlapping boxes, which it cannot do" in report.reasons[0]
+    assert (report.version, report.failure, report.lacks) == (1, None, lack)
+    assert f"version 2 {reason}, which it cannot do" in report.reasons[0]
     device.sync()
     assert device.models.running.version == 2
 

@@ -181,6 +181,7 @@ def test_an_example_counts_once_for_each_label(load, kind, steps, expected):
 
 class ThreeObjects:
     min_score = 0.5
+    max_detections = 100
 
     def detect(self, image, min_score, max_detections):
         found = [Detection(1, score, 0, 0, 1, 1) for score in (0.8, 0.6, 0.2) if image.any()]
@@ -195,6 +196,31 @@ def test_a_detectors_counts_do_not_depend_on_the_callers_options(load, options):
     answers = predictor.predict(x, count=True, **options)
     assert answers.detections == predictor.predict(x, **options).detections
     assert [*tabulate(answers.counts).values()][:3] == [{"dog": 1, "(none)": 1}, {6: 1, 0: 1}, {5: 1, -12: 1}]
+
+
+@pytest.mark.parametrize("count", [False, True])
+@pytest.mark.parametrize(
+    ("limit", "options", "reported", "is_cut"),
+    [
+        (2, {}, 2, False),
+        (1, {}, 1, True),
+        (1, {"max_detections": 2}, 2, False),
+        (2, {"max_detections": 1}, 1, True),
+        (2, {"min_score": 0.1}, 2, True),
+        (1, {"min_score": 0.7}, 1, False),
+    ],
+)
+def test_an_answer_that_is_cut_says_so(load, count, limit, options, reported, is_cut):
+    predictor = load(spec_for((4, 4, 3), ("cat", "dog")))
+    predictor.detector = ThreeObjects()
+    predictor.detector.max_detections = limit
+    answers = predictor.predict(np.stack([np.zeros((4, 4, 3)), np.ones((4, 4, 3))]), count=count, **options)
+    reply = answers.reply()
+    assert [len(one["objects"]) for one in reply["predictions"]] == [0, reported]
+    assert [one.get("is_cut") for one in reply["predictions"]] == [None, is_cut or None]
+    assert any(f"cut off after the best {reported} object" in note for note in reply.get("notes", ())) == is_cut
+    # A device searches below its threshold for doubtful objects, and then drops them.
+    assert answers.narrow_detections(0.7).cut_rows == ()
 
 
 def test_a_wide_table_stays_within_the_limits(load):
