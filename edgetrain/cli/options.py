@@ -157,7 +157,9 @@ def is_model_folder(model: str) -> bool:
     # A value with `.py` is a task's file, which is checked when the task is loaded.
     if "/" in model and ".py" not in model and not folder.exists():
         raise UsageError(f"{model} does not exist: expected the folder of `simulate --save` or `models download`")
-    has_model = any((folder / name).exists() for name in ("model.tflite", "task.json")) or (folder / "models").is_dir()
+    # The last name is in the folder of `train --local`.
+    names = ("model.tflite", "task.json", "model/task.json")
+    has_model = any((folder / name).exists() for name in names) or (folder / "models").is_dir()
     return folder.is_dir() and ("/" in model or has_model)
 
 

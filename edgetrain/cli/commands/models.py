@@ -267,9 +267,11 @@ def _names_saved_folder(model: str) -> bool:
 
     If a folder has the name of a task and contains a download of that task, the name still means the task.
     """
-    from edgetrain.sdk.models.saved_files import read_task_name
+    from edgetrain.sdk.models.saved_files import enter_job_folder, read_task_name
 
-    return is_model_folder(model) and ("/" in model or read_task_name(from_home(model)) not in (model, None))
+    if not is_model_folder(model):
+        return False
+    return "/" in model or read_task_name(enter_job_folder(from_home(model))) not in (model, None)
 
 
 @group.command()

@@ -58,7 +58,7 @@ def test_a_perfect_detector_finds_all_and_has_the_full_score(task, pills):
     assert average_precision(found, objects, ("pill",)) == pytest.approx({"ap50": 1, "ap": 1})
     assert average_precision(found, objects, ("pill",), np.ones(1))["ap50"] == pytest.approx(1)
     counts = findings_in(found, objects, ("pill",), 0.3).classes["pill"]
-    assert (counts.objects, counts.found) == (pills, pills)
+    assert (counts.objects, counts.right, counts.wrong) == (pills, pills, 0)
     # A device sends all its boxes as feedback.
     assert len(checked_objects([[0, *one.row()[2:]] for one in found[0]], ("pill",))) == pills
 
