@@ -13,6 +13,7 @@ import edgetrain
 from edgetrain import keys
 from edgetrain.common.reporter import Notes
 from edgetrain.errors import UsageError
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.session import Session
@@ -46,21 +47,19 @@ def work(trained, tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("folder", ["job", "job/model"])
 def test_it_predicts_by_its_thresholds_and_is_converted(work, folder):
-    import onnxruntime
-
     answers = json.loads(run_command("predict", folder, "pumps.csv", "--json").stdout)
     values = np.array(answers["values"])
     threshold = json.loads(Path("job/model", keys.THRESHOLDS_FILE).read_text())["thresholds"]["fails"]
     assert [name == "fails" for name in answers["classes"]] == [*(values[:, 0] >= threshold)]
     assert Path("job/model", keys.USAGE_FILE).is_file()
-    run_command("models", "download", folder, "--format", "onnx")
-    session = onnxruntime.InferenceSession(Path("job/model", keys.ONNX_FILE))
+    run_command("models", "download", folder, "--format", "onnx", "--columns")
+    session = load_onnx_runtime().InferenceSession(Path("job/model", keys.ONNX_FILE))
     inputs = {one.name: ROWS[one.name].to_numpy(np.float64) for one in session.get_inputs()}
     np.testing.assert_allclose(session.run(["probabilities"], inputs)[0], values, atol=1e-5)
 
 
 def test_it_is_not_measured_on_its_training_examples(work):
-    (evaluation,) = json.loads(run_command("evaluate", "job", "--data", "pumps.csv", "--json").stdout)["evaluations"]
+    evaluation = json.loads(run_command("evaluate", "job", "--data", "pumps.csv", "--json").stdout)
     manifest = json.loads(Path("job/model", keys.MANIFEST_FILE).read_text())
     assert evaluation["examples"] == manifest["lineage"]["assessment"]["examples"] < len(ROWS) / 4
     assert evaluation["metrics"]["accuracy"] == pytest.approx(manifest["metrics"]["accuracy"])

@@ -47,6 +47,7 @@ export const InstancePrediction = record({
   probabilities: optional(mapOf(anything)),
   values: optional(mapOf(anything)),
   objects: optional(listOf(FoundObject)),
+  is_cut: optional(flag),
   heads: optional(mapOf(HeadPrediction)),
 });
 export type InstancePrediction = Read<typeof InstancePrediction>;
