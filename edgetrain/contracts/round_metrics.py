@@ -86,9 +86,8 @@ class BestRound(Contract):
     round: RoundNumber
     metric: str
     value: float
-    stalled_rounds: int | None = optional(
-        "With `patience`: for how many rounds neither the value nor the loss has improved.", ge=0
-    )
+    stalled_rounds: int | None = optional("With `patience`: the rounds that have counted against it.", ge=0)
+    last_loss: float | None = optional("With `patience`: the latest round's loss on the validation examples.")
     lowest_loss: float | None = optional("With `patience`: the lowest loss of any round on the validation examples.")
     metrics: dict[str, float] | None = optional("Its test metrics, if it was measured again with other thresholds.")
 

@@ -18,12 +18,19 @@ from edgetrain.storage.base import ObjectStore, read_record
 
 
 def choose_best_round(
-    earlier: BestRound | None, run: RunRecord, number: int, validation: Mapping[str, float], classes: int
+    earlier: BestRound | None,
+    run: RunRecord,
+    number: int,
+    validation: Mapping[str, float],
+    classes: int,
+    *,
+    is_constant: bool = False,
 ) -> BestRound:
     """Return the best round up to round `number`, whose validation metrics are `validation`.
 
     `earlier` is the best of the rounds before. In a tie, the later round wins, but it does not count as an improvement.
     `classes` is the task's number of classes, which decides whether a top-k accuracy can serve as a score.
+    `is_constant` says that the round's model is only as accurate as one that always answers the same class.
 
     Raises:
         TaskInvalid: no score is defined on the validation examples.
@@ -32,24 +39,30 @@ def choose_best_round(
     if metric not in validation:
         raise TaskInvalid(f"round {number} has neither a score nor a loss on the validation examples: {ADD_SCORE}")
     best = BestRound(round=number, metric=metric, value=validation[metric])
-    stalled_rounds = 0
-    loss = validation.get("loss")
-    lowest_loss = None if earlier is None else earlier.lowest_loss
-    # A network often gives one answer to all examples for some rounds, in which only its loss shows that it learns.
-    has_loss_fallen = loss is not None and lowest_loss is not None and loss < lowest_loss
-    if has_loss_fallen or lowest_loss is None:
-        lowest_loss = loss
+    has_improved = True
     # A run that an earlier release has begun may have chosen by a metric that is no score. Its choice then starts anew.
     if earlier is not None and earlier.metric in validation and is_score(earlier.metric, classes=classes):
         value = validation[earlier.metric]
         if is_worse(earlier.metric, value, earlier.value):
             best = earlier
-        has_improved = has_loss_fallen or is_worse(earlier.metric, earlier.value, value)
-        if not has_improved and number > _count_spared_rounds(run):
-            stalled_rounds = (earlier.stalled_rounds or 0) + 1
+        has_improved = is_worse(earlier.metric, earlier.value, value)
     if run.input.patience is None:
         return best
-    return best.model_copy(update={"stalled_rounds": stalled_rounds, "lowest_loss": lowest_loss})
+    before = earlier or best
+    loss = validation.get("loss")
+    if has_improved or _is_lower(loss, before.lowest_loss) or number <= _count_spared_rounds(run):
+        stalled_rounds = 0
+    elif is_constant or _is_lower(loss, before.last_loss):
+        # A network often overshoots in its first rounds, and answers one class while its loss rises and falls again.
+        stalled_rounds = before.stalled_rounds or 0
+    else:
+        stalled_rounds = (before.stalled_rounds or 0) + 1
+    lowest_loss = min((one for one in (loss, before.lowest_loss) if one is not None), default=None)
+    return best.model_copy(update={"stalled_rounds": stalled_rounds, "last_loss": loss, "lowest_loss": lowest_loss})
+
+
+def _is_lower(loss: float | None, other: float | None) -> bool:
+    return loss is not None and other is not None and loss < other
 
 
 def _count_spared_rounds(run: RunRecord) -> int:

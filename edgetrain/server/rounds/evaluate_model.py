@@ -20,7 +20,7 @@ The *index* describes the run's imported data.
 
 import math
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -352,11 +352,13 @@ def _evaluate_round(
             metrics |= constant_metrics(y[program.spec.y[0].name], program.spec.labels, y.get(SAMPLE_WEIGHT))
     best = None
     if run.input.keep == "best":
-        validation = metrics_on(program, model, *_read_validation(stores, program, run, index), only_defined=True)
+        inputs, labels = _read_validation(stores, program, run, index)
+        validation = metrics_on(program, model, inputs, labels, only_defined=True)
         earlier = read_best_round(stores.runs, run, number - 1)
         if earlier is not None and change is not None and change.round == number:
             earlier = _measure_again(stores, program, run, index, earlier)
-        best = choose_best_round(earlier, run, number, validation, len(program.spec.labels))
+        is_constant = has_constant_accuracy(program.spec, validation, labels)
+        best = choose_best_round(earlier, run, number, validation, len(program.spec.labels), is_constant=is_constant)
     # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
     thresholds = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
@@ -379,6 +381,15 @@ def _evaluate_round(
         is_reported=run.is_reported,
         threshold_change=change,
     )
+
+
+def has_constant_accuracy(spec: TaskSpec, metrics: Mapping[str, float], y: Mapping[str, npt.NDArray[Any]]) -> bool:
+    """Return whether a classifier's accuracy on the examples `y` is that of always answering one of their classes."""
+    if spec.kind != "classification" or spec.steps or "accuracy" not in metrics:
+        return False
+    _, classes = np.unique(y[spec.y[0].name].ravel(), return_inverse=True)
+    counts = np.bincount(classes, y.get(SAMPLE_WEIGHT))
+    return bool(np.isclose(counts, metrics["accuracy"] * counts.sum()).any()) and len(counts) > 1
 
 
 def _measure_again(

@@ -204,9 +204,9 @@ def test_a_run_keeps_the_thresholds_that_it_names_against_an_earlier_choice():
 def test_a_best_round_from_before_a_choice_is_measured_again(monkeypatch):
     compared = []
 
-    def keep_first(earlier, run, number, validation, classes):
+    def keep_first(earlier, run, number, validation, classes, is_constant):
         compared.append(earlier)
-        return earlier or choose_best_round(earlier, run, number, validation, classes)
+        return earlier or choose_best_round(earlier, run, number, validation, classes, is_constant=is_constant)
 
     monkeypatch.setattr("edgetrain.server.rounds.evaluate_model.choose_best_round", keep_first)
     world = make_world()

@@ -2,10 +2,19 @@
 
 import json
 
+import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, PublishModelRequest, RunInput, RunRecord
+from edgetrain.contracts import (
+    SAMPLE_WEIGHT,
+    DataIndex,
+    EvaluatedRound,
+    Manifest,
+    PublishModelRequest,
+    RunInput,
+    RunRecord,
+)
 from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE, LearnerSpec, Linear
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated.learners.trees.linear_start import LINEAR_ROUNDS
@@ -25,8 +34,10 @@ def validation(monkeypatch):
     """Return a list for the validation metrics of the rounds, which replace the measured ones."""
     rounds = []
 
-    def choose(earlier, run, number, _measured, classes):
-        return choose_best_round(earlier, run, number, rounds[number - 1], classes)
+    def choose(earlier, run, number, _measured, classes, is_constant):
+        metrics = {**rounds[number - 1]}
+        is_constant = metrics.pop("is_constant", False)
+        return choose_best_round(earlier, run, number, metrics, classes, is_constant=is_constant)
 
     monkeypatch.setattr(evaluate_model, "choose_best_round", choose)
     return rounds
@@ -75,7 +86,7 @@ def test_a_run_stops_when_its_patience_has_run_out(federation, validation, accur
             6,
         ),  # the commonest class at first
         ((0.7, 0.6, 0.5, 0.5, 0.5), (0.8, 0.7, 0.7, 0.7, 0.7), 5, 1),  # the score alone chooses the round
-        ((0.5, 0.9, 0.8, 0.7), (0.8, 0.8, 0.8, 0.8), 3, 3),  # only a new lowest loss counts
+        ((0.5, 0.9, 0.8, 0.7, 0.8), (0.8, 0.8, 0.8, 0.8, 0.8), 5, 5),  # a falling loss only pauses the count
         ((0.5, 0.6, 0.7, 0.8, 0.9), (0.6, 0.7, 0.8, 0.7, 0.7), 5, 3),
     ],
 )
@@ -83,6 +94,22 @@ def test_a_run_goes_on_while_its_loss_falls(federation, validation, losses, accu
     validation += [{"loss": loss, "accuracy": accuracy} for loss, accuracy in zip(losses, accuracies, strict=True)]
     manifest = finish(federation, federation.start(rounds=9, patience=2))
     assert (federation.state_table.run(RUN).rounds_done, manifest.lineage["round"]) == (last, best)
+
+
+def test_rounds_with_a_constant_answer_do_not_count(federation, validation):
+    validation += [{"loss": loss, "accuracy": 0.8, "is_constant": True} for loss in (0.3, 0.4, 0.5, 0.6)]
+    validation += list_accuracies(0.9, 0.85)
+    assert finish(federation, federation.start(rounds=9, patience=1)).lineage["round"] == 5
+    assert federation.state_table.run(RUN).rounds_done == 6
+
+
+@pytest.mark.parametrize(
+    ("accuracy", "weights", "expected"),
+    [(0.75, None, True), (0.25, None, True), (0.5, None, False), (1.0, None, False), (0.5, [1, 1, 1, 3], True)],
+)
+def test_a_constant_answer_has_the_accuracy_of_a_class_share(accuracy, weights, expected):
+    y = {SPEC.y[0].name: np.array([0, 0, 0, 1])} | ({SAMPLE_WEIGHT: np.array(weights, np.float32)} if weights else {})
+    assert evaluate_model.has_constant_accuracy(SPEC, {"accuracy": accuracy}, y) == expected
 
 
 def test_added_rounds_go_on_counting_until_the_patience_is_used_up(federation, validation):
