@@ -60,7 +60,8 @@ def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 def count_max_detections(spec: TaskSpec) -> int:
     """Return the most objects that a task's detector reports in an image: at least as many as an example can have."""
-    return min(max(spec.y[0].shape[0], limits.USUAL_DETECTIONS), limits.MAX_DETECTIONS)
+    room = spec.y[0].size // OBJECT_NUMBERS
+    return min(max(room, limits.USUAL_DETECTIONS), limits.MAX_DETECTIONS)
 
 
 def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> DetectorSpec:

@@ -17,7 +17,7 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
     TABLE_COLUMNS,
@@ -291,12 +291,14 @@ def _build_version_files(
 
 def _complete_detector(detector: bytes, spec: TaskSpec, min_score: float | None) -> bytes:
     """Return a detector's JSON description with the limit by which it was measured, and with `min_score` if given."""
-    built = DetectorSpec.model_validate_json(detector)
-    # A stored program may have been built with a lower limit.
-    chosen = built.model_copy(update={"max_detections": count_max_detections(spec)})
-    if min_score is not None:
-        chosen = chosen.model_copy(update={"min_score": min_score})
-    return detector if chosen == built else (chosen.model_dump_json(indent=2) + "\n").encode()
+    changes: dict[str, float] = {} if min_score is None else {"min_score": min_score}
+    # A stored program may have been built with the usual limit, although its task has room for more.
+    if (max_detections := count_max_detections(spec)) > limits.USUAL_DETECTIONS:
+        changes["max_detections"] = max_detections
+    if not changes:
+        return detector
+    chosen = DetectorSpec.model_validate_json(detector).model_copy(update=changes)
+    return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 
 def _store_version_file(

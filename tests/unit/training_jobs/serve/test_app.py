@@ -13,6 +13,7 @@ from werkzeug.test import Client
 
 from edgetrain import limits
 from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import PredictorPool
 from training_jobs.serve.reading import ATTRIBUTES_HEADER
@@ -40,9 +41,8 @@ class Widths:
         if rgb.shape[1] == 13:
             raise RuntimeError("the model broke")
         outliers = [SimpleNamespace(remark="too dark")] if rgb.shape[1] == 77 else []
-        return SimpleNamespace(
-            outliers=outliers, detections=[[Detection(rgb.shape[1], 0.5, 0.0, 0.0, 1.0, 1.0)]], counts=None
-        )
+        found = ((Detection(rgb.shape[1], 0.5, 0.0, 0.0, 1.0, 1.0),),)
+        return Answers(None, None, found, outliers=outliers, cut_scores=(0.4 if rgb.shape[1] == 78 else None,))
 
 
 class Served:
@@ -223,3 +223,8 @@ def test_a_batch_keeps_to_the_limit_of_its_model():
     )
     assert (fitting.status_code, refused.status_code) == (200, 413)
     assert "expected at most 2; send them in several requests" in refused.text
+
+
+def test_an_answer_that_is_cut_off_has_a_note(served):
+    (note,) = served.invoke(make_image(78)).json["notes"]
+    assert note.startswith("The answer for this image is cut off after the best 1 object")
