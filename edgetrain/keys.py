@@ -172,6 +172,8 @@ WEIGHTS_FILE: Final = "weights.safetensors"
 SPEC_FILE: Final = "task.json"
 MANIFEST_FILE: Final = "manifest.json"
 COMPARISON_FILE: Final = "comparison.json"
+#: What the successors of a version have to reach. Only a version that has passed the gate has this file.
+YARDSTICK_FILE: Final = "yardstick.json"
 SIGNATURE_FILE: Final = "manifest.sig"
 #: The mark of a version or a central training that `edgetrain prune` has deleted.
 DELETED_FILE: Final = "deleted.json"

@@ -32,6 +32,7 @@ from edgetrain.common.key_patterns import (
     DATA_POINTER,
     DATA_SETS,
     DELETED_VERSIONS,
+    EVALUATED,
     FEEDBACK,
     IMAGE_LISTS,
     IMAGES,
@@ -43,6 +44,8 @@ from edgetrain.common.key_patterns import (
     PROGRAM_POINTERS,
     PROGRAM_SPECS,
     PROMOTION,
+    REPORTED,
+    RUN,
     SCORED,
     SERVED,
     TASK_ARCHIVES,
@@ -111,7 +114,8 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             data=Objects(reads=(DATA_INDEX, *EVALUATION_SETS)),
             models=Objects(reads=(JOB_MODELS, MODELS)),
-            runs=Objects(reads=(TRAINING, SCORED), writes=(SCORED,)),
+            # The records of a run show from how many clients and examples a federated live version has learned.
+            runs=Objects(reads=(TRAINING, SCORED, RUN, EVALUATED, REPORTED), writes=(SCORED,)),
         ),
         memory_mb=LARGE_MB,
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,

@@ -16,7 +16,7 @@ from edgetrain.errors import UsageError
 if TYPE_CHECKING:
     from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 
-#: The option `--yes` of the commands that use `confirm_worse`: `models promote` and `models rollout`.
+#: The option `--yes` of `models rollout`.
 WorseOption = Annotated[
     bool, typer.Option("--yes", help="Do not ask before replacing a better version, or one with another interface.")
 ]
@@ -26,21 +26,25 @@ InterfaceOption = Annotated[
 ]
 
 
-def confirm_worse(comparison: "Comparison") -> None:
+def confirm_worse(comparison: "Comparison", *, is_forced: bool = False) -> bool:
     """Ask whether to replace the version in use, although the new one is worse or has another interface.
 
     `comparison.other_version` is the version in use. The Python API has already printed a change of interface.
-    Without a terminal, nothing is asked and the command continues.
+    If the command `is_forced`, only such a change needs an answer.
+
+    Returns:
+        True for a yes, and False if nothing was asked, as without a terminal.
 
     Raises:
         UsageError: the answer is no.
     """
-    if not _has_terminal():
-        return
+    if not _has_terminal() or (is_forced and comparison.interface_change is None):
+        return False
     if comparison.is_worse:
         console.note(comparison.summary)
     if not typer.confirm(f"Replace version {comparison.other_version} all the same?", err=True):
         raise UsageError(f"version {comparison.other_version} stays in use")
+    return True
 
 
 def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:

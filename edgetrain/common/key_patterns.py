@@ -127,6 +127,8 @@ PROGRAM_SPECS: Final = f"{keys.PROGRAMS_PREFIX}*/{keys.SPEC_FILE}"
 SERVED: Final = keys.served_pointer("*")
 # The results of two versions on the same examples.
 COMPARISONS: Final = f"models/*/{keys.COMPARISON_FILE}"
+# What the successors of a version have to reach.
+YARDSTICKS: Final = f"models/*/{keys.YARDSTICK_FILE}"
 # The copies of the tasks' privacy budgets, and with them the mark of a restore.
 BUDGET_COPIES: Final = keys.budget_copy("*")
 BUDGET_EVIDENCE: Final = "budgets/*"

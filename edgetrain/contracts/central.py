@@ -27,7 +27,7 @@ from edgetrain.contracts.tasks import Carried, Thresholds
 from edgetrain.contracts.training_settings import CentralOptimizer, TrainingDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.contracts.versions import GoldenTest
-from edgetrain.contracts.yardsticks import ReleaseTerms
+from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
 
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of
 #: CreateTrainingJob).
@@ -145,7 +145,7 @@ class TrainingInput(Contract):
         description="Also train on accepted feedback; do nothing if fewer images than this are new.",
     )
     margin: float = Field(
-        default=0.01, ge=0, le=1, description="How much worse than the live version the new one may be to replace it."
+        default=0, ge=0, le=1, description="How much worse than the live version the new one may be to replace it."
     )
     accept_interface_change: bool | None = optional(
         "Whether the result may go live with another interface. "
@@ -223,8 +223,11 @@ class ScoredModel(Contract):
     live_by_class: dict[str, float] = Field(default_factory=dict)
     is_good_enough: bool
     why: str
-    #: True if the model was not found worse, but may only be promoted by hand.
+    #: True if the model is held back for a person to look at, and not simply rejected.
     needs_person: bool = Field(default=False, exclude_if=lambda needs: not needs)
+    #: True if it is worse than the live version or a constant box, so that a promotion by hand has to be forced.
+    needs_force: bool = Field(default=False, exclude_if=lambda needs: not needs)
+    yardstick: Yardstick | None = optional("If it is good enough: what its successors will have to reach.")
     #: How the new model's input and answers differ from the live version's, such as other columns or classes.
     interface_change: InterfaceChange | None = optional()
     #: The metrics of each epoch, as the job printed them.

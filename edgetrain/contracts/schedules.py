@@ -80,7 +80,7 @@ class Attempt(Contract):
     why: str = ""
     ended_at: str | None = None
     promoted_at: str | None = optional("When the schedule itself made its version live.")
-    yardstick: Yardstick | None = optional("Until its version is live: what later versions will have to reach.")
+    yardstick: Yardstick | None = optional("Only release 0.8 has stored it.")
 
     def has_written(self, pointer: ServedPointer | None) -> bool:
         """Return whether a pointer to the live version is that of this attempt's own promotion."""
@@ -146,7 +146,7 @@ class TaskSchedule(Contract):
     yardsticks: dict[str, Yardstick] = Field(
         default={},
         exclude_if=lambda kept: not kept,
-        description="By version, for the last two that it has promoted: what a successor has to reach.",
+        description="What a successor has to reach, by version. Only release 0.8 has stored it here.",
     )
     #: The attempt in progress. It is in this row, so that one conditional write claims a due time.
     current: Attempt | None = None

@@ -1,11 +1,11 @@
-"""What a schedule expects of a new version before it lets it go live (docs/adr/0086-one-tick-one-signal.md).
+"""What the gate expects of a new version before it lets it go live (docs/adr/0086-one-tick-one-signal.md).
 
-Comparing each version only with the live one would let a series of small losses add up. So a schedule also keeps a
-*yardstick*: the results that earlier versions have reached, and the data from which they have learned.
+Comparing each version only with the live one would let a series of small losses add up. So a version that passes the
+gate gets a *yardstick*: the results that it and earlier versions have reached, and the data that they learned from.
 
-A *schedule* retrains a task without an operator, and promotes the result if it is good enough. This file has only the
-records. `models/evaluation/yardsticks.py` makes and raises yardsticks, and `server/comparison/trust.py` compares a new
-version with them.
+The *gate* decides whether a new version replaces the live one. This file has only the records.
+`models/evaluation/yardsticks.py` makes and raises yardsticks, and `server/comparison/trust.py` compares a new version
+with them.
 """
 
 from pydantic import Field
@@ -68,7 +68,7 @@ class Yardstick(Contract):
 
 
 class ReleaseTerms(Contract):
-    """What a schedule's version is judged by, apart from the live version's results on the same examples."""
+    """What a new version is judged by, apart from the live version's results on the same examples."""
 
     # None if the task has no live version yet.
     live_version: int | None = None

@@ -48,7 +48,7 @@ ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
 # What both functions read, before their own grants are added.
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
-    models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS)),
+    models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS, patterns.YARDSTICKS)),
 )
 
 
@@ -62,7 +62,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     runs = routes.machines["FederatedTraining"]
     promotions = routes.machines["Promotion"]
     # Without the permission to sign, the function only reads about versions, and writes nothing in ModelsBucket.
-    signing = Access(models=Objects(reads=(patterns.SERVED, *patterns.INTERFACES)))
+    signing = Access(models=Objects(reads=(patterns.SERVED, patterns.YARDSTICKS, *patterns.INTERFACES)))
     grants = []
     if routes.signs_rollouts:
         # It gets the grants of the API's function, but may write only signatures in ModelsBucket. It also reads the

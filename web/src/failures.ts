@@ -38,6 +38,7 @@ export type FailureKind =
   | "not-an-operator"
   | "change-refused"
   | "worse-than-constant"
+  | "worse-than-live"
   | "promotion-failed"
   | "changed-meanwhile"
   | "run-gone"
@@ -180,6 +181,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(detail ? `The service refused this: ${sentence(detail)}` : "The service refused this."),
   "worse-than-constant": ({ detail }) =>
     plain(`This version is worse than a constant answer${detail ? `: ${sentence(detail)}` : "."}`),
+  "worse-than-live": ({ detail }) =>
+    plain(`This version is worse than the live one${detail ? `: ${sentence(detail)}` : "."}`),
   "promotion-failed": ({ detail }) => plain(`The promotion failed${detail ? `: ${sentence(detail)}` : "."}`),
   "changed-meanwhile": ({ detail }) =>
     plain(

@@ -71,6 +71,7 @@ test("follows a promotion to its end, and reports why it failed", async () => {
 
 test.each([
   [409, "worse_than_constant", "worse-than-constant"],
+  [409, "worse_than_live", "worse-than-live"],
   [409, "not_a_detector", "change-refused"],
   [403, "not_an_operator", "not-an-operator"],
   [403, "signing_disabled", "change-refused"],

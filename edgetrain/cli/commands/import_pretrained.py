@@ -93,7 +93,7 @@ def import_pretrained(
 def _promote(deployment: "Deployment", document: "PretrainedDocument") -> str:
     """Deploy the version, and return the name of its endpoint."""
     try:
-        # `force` skips the rule that a detector has to beat a constant box.
+        # Its published figures are not of this deployment's data, so they cannot speak against it.
         return deployment.models.promote(document.task, document.version, force=True).endpoint
     except NotDeployed as error:
         raise NotDeployed(f"version {document.version} is registered, but {error}") from error

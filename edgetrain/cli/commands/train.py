@@ -114,7 +114,7 @@ def train(
             parser=share,
             metavar="SHARE",
             help="Promote the new version if it scores at most this much below the live one.",
-            show_default="0.01",
+            show_default="0",
             rich_help_panel=HOW,
         ),
     ] = None,

@@ -50,8 +50,11 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
         for remark in filter(None, (promotion.warning, promotion.audience)):
             if remark not in already_printed:
                 console.note(remark)
-        command = f"`edgetrain models promote {model.task} --version {model.version}`"
-        if not promotion.is_promoted and command not in promotion.why:
+        # The reason of a version that needs a person ends with its command. A rejected one has no `obstacle`.
+        if promotion.obstacle == "failed":
+            console.note(f"To promote it anyway: `edgetrain models promote {model.task} --version {model.version}`.")
+        elif not promotion.is_promoted and promotion.obstacle is None:
+            command = f"`edgetrain models promote {model.task} --version {model.version} --force`"
             console.note(f"To promote it anyway: {command}.")
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")
     # A learner, such as boosted trees, reports its settings in the same field as a task's own trainer does.

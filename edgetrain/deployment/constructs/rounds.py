@@ -75,6 +75,7 @@ from edgetrain.common.key_patterns import (
     VALIDATION_DATA,
     VERSION_ROWS,
     VERSION_SPECS,
+    YARDSTICKS,
 )
 from edgetrain.common.shared_grants import READS_TASK_DEVICES
 from edgetrain.deployment.constructs.client_role import CLIENT, ClientRole
@@ -293,7 +294,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "PromoteResult": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX, TEST_DATA)),
-            models=Objects(reads=(MODELS,), writes=(SERVED, COMPARISONS)),
+            models=Objects(reads=(MODELS,), writes=(SERVED, COMPARISONS, YARDSTICKS)),
             runs=Objects(reads=(RUN, EVALUATED, REPORTED)),
             state_table=(RUN_ROWS, READS_ROLLOUTS),
         ),

@@ -1,4 +1,4 @@
-"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 86).
+"""Make the yardsticks by which the gate judges versions, and carry them from one version to the next (ADR 86).
 
 A *yardstick* is what a new version must reach to go live without a person: the metrics, how many examples of each class
 were found, and the amount of training data. Comparing only with the live version would let many small losses add up, so
@@ -85,7 +85,7 @@ def find_shared_metric(new: Yardstick, old: Yardstick) -> str | None:
 
 
 def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
-    """Return what later versions have to reach once a schedule has promoted `new`.
+    """Return what later versions have to reach once `new` has passed the gate, and is live.
 
     It never falls, so small losses cannot add up.
     It rises only by what chance does not explain, so a lucky result refuses no successor.

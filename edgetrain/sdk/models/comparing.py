@@ -24,6 +24,7 @@ from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.current_task import find_index, read_program
+from edgetrain.server.state.live_version import find_live_manifest
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.server.validation.new_tests import NotComparable, explain_known_tests
 from edgetrain.storage.base import read_record, read_verified
@@ -73,7 +74,7 @@ def compare_on_same_data(
             # This import loads the code that runs models, which only a new measurement needs.
             from edgetrain.server.comparison.on_test_set import measure_both
 
-            of_owner, measured = measure_both(federation.models, owner, other, examples, index)
+            own, measured = measure_both(federation.models, owner, other, examples, index)
     # A damaged version must not prevent its own replacement.
     except (DataInvalid, ObjectNotFound, NotComparable) as error:
         note(f"The versions are not measured on the same examples: {error}.")
@@ -84,6 +85,7 @@ def compare_on_same_data(
             f"because {measured.obstacle}: compare them on files, with `edgetrain evaluate --data`."
         )
         return published
+    of_owner = own.metrics
     of_other = measured.metrics
     caveats = measured.caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
@@ -110,7 +112,7 @@ def announce_change(
     task = given["task"]
     models = federation.models
     answer = given.get("accept_interface_change")
-    if (live := find_live(models, task)) is None:
+    if (live := find_live(models, task) or find_live_manifest(models, federation.devices, task)) is None:
         return {**given}
     if models.find(keys.program_pointer(task)) is None:  # a built-in task needs no program for central training
         return {**given}
@@ -126,4 +128,6 @@ def announce_change(
         if answer is None:
             outcome += ": --yes at the start confirms the change"
         note(f"{outcome}.")
+    elif answer is None and change.removed_classes:
+        note("A result that has lost a class is published, but not promoted: --yes at the start confirms the change.")
     return {**given} if answer is None else {**given, "accept_interface_change": answer}

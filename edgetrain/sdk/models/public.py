@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.session import Session
+    from edgetrain.server.comparison.decision import Decision
     from edgetrain.server.state.fleet.rollouts import Rollouts
 
 
@@ -341,19 +342,20 @@ class Models:
         version: int | None = None,
         *,
         force: bool = False,
-        confirm: "Callable[[Comparison], None] | None" = None,
+        confirm: "Callable[[Comparison], bool | None] | None" = None,
     ) -> "PromoteDocument":
         """Test a version at the task's endpoint, and wait until it is live.
 
-        The result's `comparison` is with the version that was live.
+        The result's `comparison` is with the version that was live. A worse version is refused with `UsageError`,
+        unless it is forced, or is a rollback to the version that the live one has replaced.
 
         Args:
             task: The task's name or file. The first promotion of a trainer's version needs the trainer's file: the
                 `model.onnx` of its `export` is then checked, and attached to the version.
             version: The version's number. Default: the newest.
-            force: Promote a detector even if it is worse than a constant box.
+            force: Promote it even if it is worse than the live version, or than a constant box.
             confirm: Called first with the comparison, if the live version is better or has another interface. It may
-                raise an error to keep that version.
+                raise an error to keep that version, or return True to let a worse one replace it.
         """
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.models.evaluation.comparison import warn_about
@@ -363,8 +365,7 @@ class Models:
         from edgetrain.models.inference.versions import check_usable
         from edgetrain.sdk.models.at_endpoint import read_served_description
         from edgetrain.sdk.models.documents import PromoteDocument
-        from edgetrain.server.comparison.facts import Scores
-        from edgetrain.server.comparison.gate import decide_going_live
+        from edgetrain.server.comparison.gate import decide_choice
         from edgetrain.server.state.central import promoting as serving
         from edgetrain.server.state.central.promotions import Promotions
         from edgetrain.server.state.lapses import apply_lapse
@@ -374,9 +375,7 @@ class Models:
         manifest = self._find(task, version)
         # The phases are: refuse a version that cannot go live, compare it with the live one, promote it, and describe
         # the result. This first check uses only the version's own metrics.
-        decision = decide_going_live(Scores.without_comparison(manifest.metrics), is_chosen_by_person=True, force=force)
-        if not decision.is_good_enough:
-            raise UsageError(f"version {manifest.version} is not deployed without --force: {decision.why}")
+        _require_passing(manifest, decide_choice(manifest.metrics, force=force))
         check_usable(manifest := self._attach(task, manifest, on_devices=False))
         outputs = session.federation.outputs
         models = session.federation.models
@@ -394,7 +393,11 @@ class Models:
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
         live = find_live(models, manifest.task)
-        comparison = self._compare(manifest, live, confirm)
+        comparison = self._compare(manifest, live)
+        is_confirmed = _ask(confirm, comparison)
+        previous = promotions.read_previous(manifest.task)
+        decision = decide_choice(manifest.metrics, comparison, previous_version=previous, force=force or is_confirmed)
+        _require_passing(manifest, decision)
         audience = describe_api_audience(apply_lapse(manifest, models.get))
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, models.get))
         promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
@@ -424,7 +427,7 @@ class Models:
         wait: str | timedelta | None = None,
         needs_counts: bool = True,
         follow: bool = False,
-        confirm: "Callable[[Comparison], None] | None" = None,
+        confirm: "Callable[[Comparison], bool | None] | None" = None,
     ) -> "RolloutDocument":
         """Let all devices, or some of them, run a version.
 
@@ -465,8 +468,9 @@ class Models:
         # Repeating a plan that has begun replaces nothing. Otherwise there may be two versions to compare with: the one
         # that it replaces, and that of an unfinished roll-out. The second is compared only for the notes and `confirm`.
         replaced = None if rollouts.has_begun(manifest, plan) else rollouts.find_replaced(manifest)
-        comparison = self._compare(manifest, replaced, confirm)
-        self._compare(manifest, rollouts.find_on_trial(manifest), confirm)
+        comparison = self._compare(manifest, replaced)
+        _ask(confirm, comparison)
+        _ask(confirm, self._compare(manifest, rollouts.find_on_trial(manifest)))
         begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
         if not follow:
             return begun
@@ -484,10 +488,8 @@ class Models:
         name = self._session.resolve_task_name(task)
         return self._report_remarks(self._rollouts().roll_back(name))
 
-    def _compare(
-        self, new: "Manifest", in_use: "Manifest | None", confirm: "Callable[[Comparison], None] | None"
-    ) -> "Comparison | None":
-        """Compare a version with the one in use. A worse one, or one with another interface, is left to `confirm`."""
+    def _compare(self, new: "Manifest", in_use: "Manifest | None") -> "Comparison | None":
+        """Compare a version with the one in use, and report the result unless the version is worse."""
         from edgetrain.sdk.models.comparing import compare_on_same_data
 
         if in_use is None or in_use.version == new.version:
@@ -497,8 +499,6 @@ class Models:
             self._session.reporter.note(comparison.summary)
         if comparison.interface_change is not None:
             self._session.reporter.note(comparison.interface_change.summary)
-        if confirm is not None and (comparison.is_worse or comparison.interface_change is not None):
-            confirm(comparison)
         return comparison
 
     def _report_remarks(self, done: "RolloutDocument") -> "RolloutDocument":
@@ -555,6 +555,19 @@ class Models:
 
         publisher, devices = connect_publisher(self._session.connection)
         return Rollouts(devices, self._session.federation.models, publisher, partial(datetime.now, UTC))
+
+
+def _ask(confirm: "Callable[[Comparison], bool | None] | None", comparison: "Comparison | None") -> bool:
+    """Call `confirm` about a worse version, or one with another interface. Return whether its answer is True."""
+    if confirm is None or comparison is None or not (comparison.is_worse or comparison.interface_change is not None):
+        return False
+    return confirm(comparison) is True
+
+
+def _require_passing(manifest: "Manifest", decision: "Decision") -> None:
+    """Raise `UsageError` unless the gate lets the version go live."""
+    if not decision.is_good_enough:
+        raise UsageError(f"version {manifest.version} is not deployed without --force: {decision.why}")
 
 
 def _omit_change(warning: str | None, comparison: "Comparison | None") -> str | None:

@@ -33,6 +33,7 @@ from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, 
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.decision import add_promotion_command
+from edgetrain.server.comparison.evidence import record_yardstick
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.threshold_versions import drop_answer_counts
 from edgetrain.storage.base import parse_record, read_record, write_record
@@ -83,6 +84,8 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         },
         golden=golden,
     )
+    if scored.yardstick is not None:
+        record_yardstick(stores.models, training.task, version, scored.yardstick)
     write_record(stores.models, keys.model_file(training.task, version, keys.MANIFEST_FILE), manifest)
     stores.measures.add("RegisterModelRegistered")
     goes_live = scored.is_good_enough
@@ -91,9 +94,8 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     # devices in a roll-out, so the state machine must not promote it now.
     terms = training.input.release_terms
     awaits_stages = False
-    # Such a model was not found worse than the live one, but may only be promoted by hand.
     if scored.needs_person:
-        why = add_promotion_command(why, training.task, version)
+        why = add_promotion_command(why, training.task, version, needs_force=scored.needs_force)
     elif goes_live and terms is not None and terms.has_stages:
         goes_live = False
         awaits_stages = True

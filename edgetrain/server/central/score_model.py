@@ -6,6 +6,7 @@ decides whether the new model may replace it, and RegisterModel reads that decis
 """
 
 import time
+from dataclasses import replace
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
@@ -37,7 +38,7 @@ from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.models.runtime.stored_examples import Beside, decode_arrays
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.central_trainings import MeasuredModel, judge_training
-from edgetrain.server.comparison.on_test_set import LiveResult, measure_live
+from edgetrain.server.comparison.on_test_set import VersionResult, count_result, measure_live
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.selected_rows import keep_selected, renumber_worst
 from edgetrain.server.state.threshold_versions import read_own_spec
@@ -62,7 +63,8 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
     # Measuring the live version is given up shortly before Lambda's time limit, so that there is still a decision.
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
-    live = find_live(stores.models, training.task)
+    # Without a promoted version, the one that StartTraining has recorded counts. Devices may run it.
+    live = find_live(stores.models, training.task) or _find_version(stores, training.task, training.live_version)
     # StartTraining has refused a base version that is not comparable.
     base = _find_version(stores, training.task, training.input.base_version)
     index, obstacle = select_new_tests(index, base, live, stores.models.get)
@@ -71,7 +73,7 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         # Add what only the import knows about the data, such as the names of the columns.
         spec = complete_spec(spec, index)
-        kept = _keep_earlier_thresholds(stores, training, spec)
+        kept = _keep_earlier_thresholds(stores, base, live, spec)
         spec = set_thresholds(spec, kept.thresholds)
         # None says that the model has the classes of `spec`. The other two give each test row's client, for the
         # confidence intervals and for the results by client.
@@ -88,7 +90,7 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
             images, validated = _read_examples(stores, index.validation)
             objects = validated[spec.y[0].name]
             shown = measure(trained.folder, spec, images, objects)
-        live_result = LiveResult(obstacle=obstacle)
+        live_result = VersionResult(obstacle=obstacle)
         if obstacle is None:
             live_result = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     quality: ModelResults | None = None
@@ -104,7 +106,9 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
     if quality is not None:
         quality = add_source_kind(quality, index.source_kind)
     change = find_change(stores.models.get, spec, live)
-    decision = judge_training(training.input, MeasuredModel(spec, index, metrics, quality, change), live, live_result)
+    result = replace(count_result(measured, spec, y, index), metrics=metrics)
+    new = MeasuredModel(spec, index, result, quality, change)
+    decision, yardstick = judge_training(stores, training.input, new, live, live_result)
     scored = ScoredModel(
         training_id=training.training_id,
         metrics=metrics,
@@ -115,6 +119,8 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
         is_good_enough=decision.is_good_enough,
         why=decision.why,
         needs_person=decision.needs_person,
+        needs_force=decision.needs_force,
+        yardstick=yardstick,
         interface_change=change,
         carried=trained.listed.carried,
         remarks=kept.notes,
@@ -127,16 +133,16 @@ def _measure_and_judge(stores: RoundStores, training: TrainingRecord) -> ScoredM
     return renumber_worst(scored, index.test)
 
 
-def _keep_earlier_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
+def _keep_earlier_thresholds(
+    stores: RoundStores, base: Manifest | None, live: Manifest | None, spec: TaskSpec
+) -> KeptThresholds:
     """Return the decision thresholds that a classifier takes over from an earlier version, with notes on them.
 
     That version is the live one, or the one that the training has continued.
     """
     if spec.kind != "classification":
         return KeptThresholds()
-    # Without a promoted version, the one that StartTraining has recorded counts. Devices may run it.
-    live = find_live(stores.models, training.task) or _find_version(stores, training.task, training.live_version)
-    earlier = choose_predecessor(_find_version(stores, training.task, training.input.base_version), live)
+    earlier = choose_predecessor(base, live)
     if earlier is None or (earlier_spec := read_own_spec(stores.models, earlier)) is None:
         return KeptThresholds()
     return keep_thresholds(earlier, earlier_spec, spec)

@@ -1,6 +1,6 @@
 """Decide whether a version may go live (ADR 86).
 
-`gate.decide_going_live` is the only function that decides. It reads no store, so other modules gather its `facts`:
+Only `gate` decides. It reads no store, so other modules gather its `facts`:
 
 - `federated_runs` for a run with `promote`;
 - `central_trainings` for a central training, with or without a schedule;

@@ -1,7 +1,7 @@
 """The gate's answer: whether a version goes live, with codes for programs and a sentence for people.
 
 The *gate* (`gate.py`) decides whether a new version replaces the *live* one, which is being served. To *promote* a
-version makes it live. The gate compares both on *today's examples*, the current test examples. It may also consider the
+version makes it live. The gate compares both on *today's examples*, the current test examples. It also considers the
 *track record*: what earlier versions of the task have reached, and on which data.
 """
 
@@ -52,13 +52,20 @@ class Decision:
         """Return whether the version is held back for a person to look at, and not simply rejected."""
         return not (PASSING | REJECTING).issuperset(self.reasons)
 
+    @property
+    def needs_force(self) -> bool:
+        """Return whether a person can promote the version only by forcing it."""
+        return not {"worse", "worse_than_constant"}.isdisjoint(self.reasons)
+
     def explain(self, task: str, version: int) -> str:
         """Return `why`, with the command that promotes the version if a person has to decide."""
         if self.needs_person:
-            return add_promotion_command(self.why, task, version)
+            return add_promotion_command(self.why, task, version, needs_force=self.needs_force)
         return self.why
 
 
-def add_promotion_command(why: str, task: str, version: int) -> str:
+def add_promotion_command(why: str, task: str, version: int, *, needs_force: bool) -> str:
     """Return why a version is held back, followed by the command with which a person promotes it."""
+    if needs_force:
+        return f"{why}. To promote it, run `edgetrain models promote {task} --version {version} --force`"
     return f"{why}. To promote it, run `edgetrain models promote {task} --version {version}`"

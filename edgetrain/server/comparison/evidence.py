@@ -15,17 +15,20 @@ from typing import Final, Protocol
 
 from edgetrain import keys
 from edgetrain.common.client_results import rank_evaluations
-from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRound, RunRecord
+from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.contracts.probabilities import WEIGHTS_OF
 from edgetrain.contracts.results import RunQuality, find_effective
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
-from edgetrain.models.evaluation.verdicts import is_private, read_quality_of
+from edgetrain.inputs.declarations import is_forecast
+from edgetrain.models.evaluation.verdicts import is_private, read_quality_of, verdict_on
 from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
+from edgetrain.server.comparison.facts import TrackRecord
 from edgetrain.server.state.state_table import StateTable
-from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 #: The rounds of a run whose clients and examples are counted, at even distances.
 MAX_COUNTED_ROUNDS: Final = 5
@@ -44,12 +47,51 @@ class EvidenceStores(Protocol):
     def state_table(self) -> StateTable: ...
 
 
-def read_live_terms(stores: EvidenceStores, live: Manifest) -> ReleaseTerms:
-    """Return what the successor of a live version has to reach."""
+def read_live_terms(stores: EvidenceStores, live: Manifest | None) -> ReleaseTerms:
+    """Return what the successor of a live version has to reach. `live` is None if the task has none."""
+    if live is None:
+        return ReleaseTerms()
     if "source" in live.lineage:  # only a pretrained version has it, and its figures are not of this task's data
         return ReleaseTerms(live_version=live.version)
+    # A version that only a person has let go live has no such file, so the yardstick starts anew with it.
+    earlier = find_record(stores.models, keys.model_file(live.task, live.version, keys.YARDSTICK_FILE), Yardstick)
     # `shorten` keeps a bounded number of classes.
-    return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)))
+    return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)), earlier=earlier)
+
+
+def record_yardstick(models: ObjectStore, task: str, version: int, yardstick: Yardstick) -> None:
+    """Store what the successors of a version that has passed the gate will have to reach."""
+    models.put(keys.model_file(task, version, keys.YARDSTICK_FILE), yardstick.model_dump_json().encode())
+
+
+def make_track_record(
+    spec: TaskSpec, own: Yardstick, verdict: Verdict | None, terms: ReleaseTerms, *, is_change_accepted: bool | None
+) -> TrackRecord:
+    """Return a new model's track record, without what is counted on today's examples.
+
+    Args:
+        spec: The model's `task.json`.
+        own: Its results, and the size of its training data.
+        verdict: How good it is by itself.
+        terms: What earlier versions have reached.
+        is_change_accepted: The user's answer to a change of interface. With a yes, a removed class is not missed.
+    """
+    accepted_classes = spec.labels if is_change_accepted else None
+    return TrackRecord(own, terms, verdict=verdict, accepted_classes=accepted_classes, is_forecast=is_forecast(spec))
+
+
+def read_track_record(
+    stores: EvidenceStores,
+    new: Manifest,
+    terms: ReleaseTerms,
+    measured: ReportedRound | None = None,
+    *,
+    is_change_accepted: bool | None,
+) -> TrackRecord:
+    """Return `make_track_record` of a published version. `measured` supplies the results that it lacks."""
+    spec = read_record(stores.models, keys.model_file(new.task, new.version, keys.SPEC_FILE), TaskSpec)
+    own = read_yardstick(stores, new, measured)
+    return make_track_record(spec, own, verdict_on(new), terms, is_change_accepted=is_change_accepted)
 
 
 def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:

@@ -8,7 +8,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from edgetrain.contracts.assessment import ClientResults
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.verdicts import InterfaceChange, Verdict
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Yardstick
 
@@ -26,21 +25,18 @@ class Scores:
     live_metrics: Mapping[str, float] = field(default_factory=dict)
     #: Why the live version could not be measured on these examples, worded to follow "because".
     obstacle: str | None = None
-    #: The number of test examples. It matters only to a caller that gives the gate `min_examples`.
+    #: The number of test examples on which both were measured.
     examples: int = 0
     #: How many independent ones they are worth, if they have sources or weights. It then takes their place.
     effective_examples: float | None = None
+    #: Whether the decision must not state these two numbers, because a private run publishes it.
+    is_count_private: bool = False
     #: The standard deviation of the noise in the difference between the two results.
     deviation: float = 0
     #: Sentences that say why the comparison may be unfair. They are shown, and decide nothing.
     caveats: Sequence[str] = ()
     #: How the new version's inputs and answers differ from the live version's.
     change: InterfaceChange | None = None
-
-    @classmethod
-    def without_comparison(cls, metrics: Mapping[str, float]) -> "Scores":
-        """Return the scores of a version that is judged only by the metrics with which it was published."""
-        return cls(main_metric(metrics), metrics)
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Ask the gate about two versions that runs without rounds have measured, and store their results for later use.
+"""Ask the gate about two versions that runs without rounds have measured, and store what later decisions need.
 
 The *gate* (`gate.py`) decides whether a new version may replace the live one. A *run without rounds* trains nothing,
 and only evaluates a version; `measuring.py` has one for each version of the pair. A *track record* lets the gate also
@@ -9,10 +9,8 @@ compare the new version with what earlier versions have reached, so that small l
 from collections.abc import Sequence
 from dataclasses import replace
 from math import hypot
-from typing import Final
 
-from edgetrain import keys
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
@@ -21,35 +19,33 @@ from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.comparison import explain_chance
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
-from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.models.evaluation.yardsticks import raise_yardstick
 from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.comparison.evidence import (
     EvidenceStores,
     count_reported_finds,
     find_reported_effective,
     read_client_results,
-    read_yardstick,
+    read_track_record,
+    record_yardstick,
 )
 from edgetrain.server.comparison.facts import Scores, TrackRecord, Unmeasured
-from edgetrain.server.comparison.gate import decide_going_live
-from edgetrain.server.comparison.measuring import Results, VersionPair, is_forecaster
+from edgetrain.server.comparison.gate import check_conclusive, decide_going_live
+from edgetrain.server.comparison.measuring import Results, VersionPair
 from edgetrain.server.state.comparisons import record_comparison
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.server.validation.places import WORDS
-from edgetrain.storage.base import read_record
-
-#: With fewer independent test examples of all clients together, a person has to decide.
-MIN_COMPARED_EXAMPLES: Final = 20
+from edgetrain.storage.base import ObjectStore
 
 
 def judge_pair(
     stores: EvidenceStores,
     pair: VersionPair,
     results: Results | str,
+    track_record: TrackRecord,
     *,
-    track_record: TrackRecord | None,
     is_change_accepted: bool | None,
 ) -> Decision:
     """Return the gate's decision on the new version of a pair. Conclusive results are stored.
@@ -58,20 +54,38 @@ def judge_pair(
         stores: Where the versions and their runs are.
         pair: The new version, and the one that it would replace.
         results: What `measure_pair` has measured, or why nothing was measured.
-        track_record: The result of `read_track_record`. None if the versions are only compared, and none goes live.
+        track_record: The result of `read_pair_record`.
         is_change_accepted: The user's answer to a change of interface, if there is one.
     """
+    today: Scores | Unmeasured
     if isinstance(results, str):
-        return decide_going_live(Unmeasured(pair.live_version, results), track_record=track_record)
+        today = Unmeasured(pair.live_version, results)
+    else:
+        today = record_results(stores, pair, results)
+    return judge_version(stores.models, pair.new, today, track_record, is_change_accepted=is_change_accepted)
+
+
+def judge_version(
+    models: ObjectStore,
+    new: Manifest,
+    today: Scores | Unmeasured,
+    track_record: TrackRecord,
+    *,
+    is_change_accepted: bool | None,
+) -> Decision:
+    """Return `decide_going_live` for a published version. If it passes, the yardstick of its successors is stored."""
+    decision = decide_going_live(today, track_record, is_change_accepted=is_change_accepted)
+    if decision.is_good_enough:
+        record_yardstick(models, new.task, new.version, raise_yardstick(track_record.terms, track_record.own))
+    return decision
+
+
+def record_results(stores: EvidenceStores, pair: VersionPair, results: Results) -> Scores:
+    """Store a pair's results if they are conclusive, and return them as the gate takes them."""
     caveats = _list_measuring_caveats(stores, pair, results)
-    decision = decide_going_live(
-        _read_scores(stores, pair, results, caveats),
-        min_examples=MIN_COMPARED_EXAMPLES,
-        is_change_accepted=is_change_accepted,
-        track_record=track_record,
-    )
+    scores = _read_scores(stores, pair, results, caveats)
     # Later promotions and roll-outs show stored results as facts, so those that the gate cannot judge are not stored.
-    if pair.live_version is not None and "inconclusive" not in decision.reasons:
+    if pair.live_version is not None and check_conclusive(scores) is None:
         # Both versions' metrics, by version number.
         both = {pair.new.version: results.new.metrics, pair.live_version: results.live.metrics}
         sentences = tuple(f"{caveat.removesuffix('.')}." for caveat in caveats)
@@ -81,10 +95,10 @@ def judge_pair(
         if chance := explain_chance(pair.new.version, results.new.metrics, intervals, results.live.metrics, margin):
             sentences = (chance, *sentences)
         record_comparison(stores.models, pair.new.task, MeasuredPair(metrics=both, caveats=sentences, margin=margin))
-    return decision
+    return scores
 
 
-def read_track_record(
+def read_pair_record(
     stores: EvidenceStores,
     pair: VersionPair,
     results: Results | str,
@@ -105,14 +119,7 @@ def read_track_record(
     """
     new = pair.new
     measured = None if isinstance(results, str) else results.new
-    # The yardstick has the results with which the version was published, and the size of its training data. `measured`
-    # supplies results that it lacks.
-    record = TrackRecord(
-        read_yardstick(stores, new, measured), terms, verdict=verdict_on(new), is_forecast=is_forecaster(stores, new)
-    )
-    if is_change_accepted:
-        spec = read_record(stores.models, keys.model_file(new.task, new.version, keys.SPEC_FILE), TaskSpec)
-        record = replace(record, accepted_classes=spec.labels)
+    record = read_track_record(stores, new, terms, measured, is_change_accepted=is_change_accepted)
     if isinstance(results, str):
         return record
     if may_name_clients and pair.live_version is not None:

@@ -23,14 +23,22 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, Manifest, TaskSpec
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import Findings
+from edgetrain.contracts.results import find_effective
+from edgetrain.contracts.verdicts import InterfaceChange
+from edgetrain.contracts.yardsticks import FoundExamples
 from edgetrain.federated.privacy.measurements import explain_uncovered
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
+from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
+from edgetrain.models.evaluation.yardsticks import count_finds
 from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.models.runtime.metrics.paired import SourcedAnswers, measure_margin
 from edgetrain.models.runtime.stored_examples import decode_arrays
 from edgetrain.notes import has_code
+from edgetrain.server.comparison.facts import Scores
 from edgetrain.server.state.selected_rows import keep_selected
 from edgetrain.server.validation.new_tests import NotComparable as NotComparable
 from edgetrain.server.validation.new_tests import select_new_tests
@@ -38,8 +46,8 @@ from edgetrain.storage.base import ObjectStore, read_verified
 
 
 @dataclass(frozen=True)
-class LiveResult:
-    """The live version's result on a new version's test set. All fields are empty if no version is live."""
+class VersionResult:
+    """A version's result on a new version's test set. All fields are empty if there is no such version."""
 
     metrics: dict[str, float] = field(default_factory=dict)
     by_class: dict[str, float] = field(default_factory=dict)
@@ -51,6 +59,61 @@ class LiveResult:
     sourced: SourcedAnswers | None = None
     #: From `measure_both`: the largest difference between both versions that chance explains, if they were paired.
     margin: float | None = None
+    #: The number of test examples, and how many independent ones they are worth if they have sources or weights.
+    examples: int = 0
+    effective_examples: float | None = None
+    #: For each class, its number of test examples, and how many of them the version has recognised.
+    finds: dict[str, FoundExamples] = field(default_factory=dict)
+
+
+def count_result(measured: Measured, test_spec: TaskSpec, y: Mapping[str, Array], index: DataIndex) -> VersionResult:
+    """Return a measurement with the counts that the gate needs. `y` has the labels of the test set of `index`."""
+    labels = y[test_spec.y[0].name]
+    counts: Assessment | Findings | None = measured.assessment
+    if test_spec.kind == "detection":
+        clients = index.test_row_clients
+        counts = findings_in(measured.found, labels, test_spec.labels, measured.min_score, clients, beside=y)
+    effective = find_effective(counts)
+    return VersionResult(
+        measured.metrics,
+        measured.by_class,
+        measured.caveats,
+        sourced=measured.sourced,
+        examples=len(labels),
+        effective_examples=effective,
+        finds={} if counts is None else count_finds(counts.classes, len(labels), effective),
+    )
+
+
+def make_scores(
+    spec: TaskSpec,
+    of_new: VersionResult,
+    live: Manifest | None,
+    of_live: VersionResult,
+    change: InterfaceChange | None,
+    remarks: Sequence[str],
+) -> Scores:
+    """Return two results on one test set as the gate takes them.
+
+    Args:
+        spec: The new model's `task.json`, which names the score.
+        of_new: Its result.
+        live: The version that it would replace, if there is one.
+        of_live: That version's result.
+        change: How their inputs and answers differ.
+        remarks: Sentences that follow the caveats of the measurement.
+    """
+    return Scores(
+        spec.score,
+        of_new.metrics,
+        live_version=None if live is None else live.version,
+        live_metrics=of_live.metrics,
+        obstacle=of_live.obstacle,
+        examples=of_new.examples,
+        effective_examples=min(filter(None, (of_new.effective_examples, of_live.effective_examples)), default=None),
+        caveats=(*of_live.caveats, *remarks),
+        change=change,
+    )
 
 
 @contextmanager
@@ -218,20 +281,20 @@ def measure_live(
     y: Mapping[str, Array],
     index: DataIndex,
     deadline: float = math.inf,
-) -> LiveResult:
+) -> VersionResult:
     """Measure the live version like `measure_version`, but return the reason of `NotComparable` as an `obstacle`.
 
     The new version needs a decision even if the two cannot be compared. `live` is None if no version is live.
     """
     if live is None:
-        return LiveResult()
+        return VersionResult()
     if (why := explain_uncovered(live, "imported", index)) is not None:
-        return LiveResult(obstacle=why)
+        return VersionResult(obstacle=why)
     try:
         measured = measure_version(models, live, program_folder, test_spec, x, y, index, deadline)
     except NotComparable as reason:
-        return LiveResult(obstacle=str(reason))
-    return LiveResult(measured.metrics, measured.by_class, measured.caveats, sourced=measured.sourced)
+        return VersionResult(obstacle=str(reason))
+    return count_result(measured, test_spec, y, index)
 
 
 def measure_both(
@@ -243,8 +306,8 @@ def measure_both(
     deadline: float = math.inf,
     *,
     counts_new: bool = True,
-) -> tuple[dict[str, float], LiveResult]:
-    """Return the metrics of a new version on its test set, and the live version's result on the same examples.
+) -> tuple[VersionResult, VersionResult]:
+    """Return the result of a new version on its test set, and that of the live version on the same examples.
 
     `test_set` is the content of the test file of `index`. Only the examples count that are new to both.
     `deadline` limits only the live version's measurement. With `counts_new`, a caveat says how many examples count.
@@ -260,10 +323,11 @@ def measure_both(
         measured = measure(
             folder, test_spec, x, labels, tested.test_row_clients, owners=tested.test_row_owners, beside=y
         )
+        of_new = count_result(measured, test_spec, y, tested)
         (folder / keys.MODEL_FILE).unlink(missing_ok=True)  # so only one model is on disk at a time
         if obstacle is not None:
-            return measured.metrics, LiveResult(obstacle=obstacle)
+            return of_new, VersionResult(obstacle=obstacle)
         of_live = measure_live(models, live, folder, test_spec, x, y, tested, deadline)
     # The last caveat of `tested` says how many examples are new.
     caveats = (*of_live.caveats, *(tested.caveats[len(index.caveats) :] if counts_new else ()))
-    return measured.metrics, replace(of_live, caveats=caveats, margin=measure_margin(measured.sourced, of_live.sourced))
+    return of_new, replace(of_live, caveats=caveats, margin=measure_margin(measured.sourced, of_live.sourced))

@@ -1,13 +1,14 @@
 """The rules by which a new version's results on today's examples decide whether it goes live.
 
 The *live* version is the one that is served now. The *gate* (`gate.decide_going_live`) is the one function that makes
-this decision, and only it may import these rules. It may also consider earlier results, which these rules ignore.
+this decision, and only it may import these rules. It also considers earlier results, which these rules ignore.
 
-A `Decision` has reasons for programs, and a sentence for people. The reasons `chosen_by_person`, `first_version` and
-`no_worse` let a version go live, `worse` and `worse_than_constant` reject it, and the others here leave it to a person.
+A `Decision` has reasons for programs, and a sentence for people. The reasons `first_version` and `no_worse` let a
+version go live, `worse` and `worse_than_constant` reject it, and the others here leave it to a person.
 A *constant box* is a detector's baseline, which answers every image with the same box.
 """
 
+from collections.abc import Mapping
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_decimal
@@ -19,16 +20,8 @@ from edgetrain.server.comparison.facts import Scores, Unmeasured
 
 #: A smaller difference, in standard deviations of its noise, decides nothing.
 MIN_NOISY_DIFFERENCE: Final = 2
-
-
-def judge_choice(scores: Scores, *, force: bool) -> Decision:
-    """Pass a version that a person has named, unless it is a detector that has learned nothing.
-
-    With `force`, even such a detector passes.
-    """
-    if not force and (rejection := _check_constant_box(scores)) is not None:
-        return rejection
-    return Decision(("chosen_by_person",), "a person has chosen it")
+#: With fewer independent test examples of all clients together, a person has to decide.
+MIN_COMPARED_EXAMPLES: Final = 20
 
 
 def judge_unmeasured(unmeasured: Unmeasured) -> Decision:
@@ -39,7 +32,7 @@ def judge_unmeasured(unmeasured: Unmeasured) -> Decision:
     return _leave_to_person("not_comparable", unmeasured.cause)
 
 
-def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_accepted: bool | None) -> Decision:
+def judge_scores(scores: Scores, *, margin: float, is_change_accepted: bool | None) -> Decision:
     """Decide by the results of both versions. The first rule that applies wins.
 
     Args:
@@ -47,17 +40,15 @@ def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_
             that decides. `change` says how the versions' inputs and answers differ, if they do.
         margin: How much worse than the live version the new one may be. For an error, it is a fraction of the live
             version's.
-        min_examples: With fewer independent test examples, a person decides.
         is_change_accepted: The user's answer to such a change. With None, it passes unless the new version would refuse
             input that the live one takes.
     """
-    metric = scores.metric
-    if metric is None:
-        return _leave_to_person("inconclusive", explain_missing_score(scores.metrics, scores.live_metrics))
     # Results that may be chance cannot show that a version is bad, either, so this comes before any rejection.
-    if (doubt := _explain_chance(scores, metric, min_examples)) is not None:
-        return _leave_to_person("inconclusive", doubt)
-    if (rejection := _check_constant_box(scores)) is not None:
+    if (doubt := check_conclusive(scores)) is not None:
+        return doubt
+    metric = scores.metric
+    assert metric is not None, "results without a score are not conclusive"  # noqa: S101
+    if (rejection := check_constant_box(scores.metrics)) is not None:
         return rejection
 
     score = "no score was measured"
@@ -85,27 +76,40 @@ def judge_scores(scores: Scores, *, margin: float, min_examples: int, is_change_
     return Decision(("no_worse",), why)
 
 
-def _check_constant_box(scores: Scores) -> Decision | None:
+def check_conclusive(scores: Scores) -> Decision | None:
+    """Return the decision on results that have no score, or whose difference may be chance; None for any others."""
+    if scores.metric is None:
+        return _leave_to_person("inconclusive", explain_missing_score(scores.metrics, scores.live_metrics))
+    doubt = _explain_chance(scores, scores.metric)
+    return None if doubt is None else _leave_to_person("inconclusive", doubt)
+
+
+def check_constant_box(metrics: Mapping[str, float]) -> Decision | None:
     """Return the rejection of a detector that does not beat a constant box; None for any other model."""
     from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy
 
-    why = worse_than_constant(dict(scores.metrics))
+    why = worse_than_constant(dict(metrics))
     return None if why is None else Decision(("worse_than_constant",), why)
 
 
-def _explain_chance(scores: Scores, metric: str, min_examples: int) -> str | None:
+def _explain_chance(scores: Scores, metric: str) -> str | None:
     """Return why the difference between the two results may be chance, if it may."""
     if scores.live_version is None or _find_obstacle(scores, metric) is not None:
         return None
     value = scores.metrics[metric]
     live_value = scores.live_metrics[metric]
     both = f"{metric} {format_decimal(value)} and {format_decimal(live_value)}"
-    if scores.examples < min_examples:
-        return f"{both} rest on {scores.examples} examples, fewer than {min_examples}"
-    if scores.effective_examples is not None and scores.effective_examples < min_examples:
+    independent = scores.examples
+    if scores.effective_examples is not None:
+        independent = min(independent, int(scores.effective_examples))
+    if independent < MIN_COMPARED_EXAMPLES:
+        if scores.is_count_private:
+            return f"{both} rest on fewer than {MIN_COMPARED_EXAMPLES} independent examples"
+        if scores.examples < MIN_COMPARED_EXAMPLES:
+            return f"{both} rest on {scores.examples} examples, fewer than {MIN_COMPARED_EXAMPLES}"
         return (
             f"{both} rest on {scores.examples:,} examples that are worth only "
-            f"{counted(int(scores.effective_examples), 'independent one')}, fewer than {min_examples}"
+            f"{counted(independent, 'independent one')}, fewer than {MIN_COMPARED_EXAMPLES}"
         )
     # `deviation` is that of the noise which sites have added for privacy, and 0 without any.
     if abs(value - live_value) < MIN_NOISY_DIFFERENCE * scores.deviation:

@@ -59,7 +59,7 @@ NEEDS: Final = {
     "RunSchedules": Access(
         state_table=(*SCHEDULING, *READS_TASK_DEVICES),
         runs=Objects(reads=(*RUN_RECORDS, patterns.QUALITY)),
-        models=Objects(writes=(patterns.COMPARISONS,)),
+        models=Objects(writes=(patterns.COMPARISONS, patterns.YARDSTICKS)),
     ),
     "RunCentralSchedules": Access(state_table=SCHEDULING, runs=Objects(reads=RUN_RECORDS)),
 }

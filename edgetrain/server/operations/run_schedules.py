@@ -155,14 +155,8 @@ def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -
 
 
 def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
-    """Return a schedule with the problem, the release and the yardstick that an attempt leaves."""
+    """Return a schedule with the problem and the release that an attempt leaves."""
     schedule = note_problem(schedule, ended, now)
-    if ended.promoted_at is not None and ended.yardstick is not None:
-        # The schedule keeps two yardsticks, the results that a successor has to reach: that of the version that has
-        # just gone live, and that of the one which it has replaced.
-        replaced = {version: one for version, one in schedule.yardsticks.items() if version == str(ended.live_version)}
-        schedule = schedule.model_copy(update={"yardsticks": replaced | {str(ended.version): ended.yardstick}})
-        ended = ended.replace(yardstick=None)
     is_released = ended.outcome in ("in_stages", "promoted", "withdrawn")
     return schedule.model_copy(update={"release": ended}) if is_released else schedule
 

@@ -31,7 +31,7 @@ from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_history import read_index_of, read_run_record
-from edgetrain.server.state.version_interfaces import find_change, find_live
+from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.storage.base import parse_record, read_record
 
 
@@ -109,7 +109,9 @@ def _judge_version(
     """Return whether the version may replace the live version, and why; or the evaluation that it needs first."""
     # The comparison has to end shortly before Lambda's longest time-out.
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
-    live = _find_replaced(stores, run)
+    # If no version was ever promoted, the one that all devices run counts as live.
+    live_version = find_live_version(stores.models, stores.devices, run.task)
+    live = None if live_version is None else read_manifest(stores.models, run.task, live_version)
     with fetch_files(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
@@ -120,9 +122,7 @@ def _judge_version(
         # Without `compared_at`, the versions are compared here on the imported test set, and not at devices or sites.
         index = read_index_of(stores.data, run)
         test_set = read_test_set(stores, index.test)
-        decision = judge_run_in_cloud(
-            stores.models, run, manifest, live, index=index, test_set=test_set, deadline=deadline
-        )
+        decision = judge_run_in_cloud(stores, run, manifest, live, index=index, test_set=test_set, deadline=deadline)
     else:
         decision = judge_run_at_owners(stores, run, manifest, live, has_failed=failure is not None)
     if isinstance(decision, Evaluation):
@@ -139,14 +139,3 @@ def _judge_version(
         obstacle="needs_person" if decision.needs_person else None,
         cause=cause,
     )
-
-
-def _find_replaced(stores: RoundStores, run: RunRecord) -> Manifest | None:
-    """Return the live version.
-
-    For a comparison at the owners, one that was only rolled out to all devices counts, too.
-    """
-    if run.compared_at is None:
-        return find_live(stores.models, run.task)
-    version = find_live_version(stores.models, stores.devices, run.task)
-    return None if version is None else read_manifest(stores.models, run.task, version)

@@ -111,9 +111,7 @@ class AttemptStore:
         def change(stored: Attempt | None) -> Attempt:
             if stored is not None and stored.outcome != before.outcome:
                 return stored
-            # A `yardstick` has what later versions will have to reach. It is needed only until the attempt's version is
-            # live, so a revised attempt is stored without it.
-            return after.replace(yardstick=None, ended_at=(stored or after).ended_at)
+            return after.replace(ended_at=(stored or after).ended_at)
 
         self.rows.change(row_keys.dynamo_attempts(after.task), make_key(after), Attempt, change)
 

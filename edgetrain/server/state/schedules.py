@@ -131,8 +131,7 @@ class ScheduleStore:
         if not (attempt.dollars or attempt.epsilon or attempt.version):
             # The schedule that is deployed with `-c retrain` has no interval in its row, so a day is assumed.
             expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
-        # The yardstick, the results that later versions have to reach, is needed only during the attempt.
-        self.ended.add(attempt.replace(ended_at=format_time(now), yardstick=None), expires_at)
+        self.ended.add(attempt.replace(ended_at=format_time(now)), expires_at)
 
     def attempts(self, task: str, totals: TaskTotals | None = None) -> list[Attempt]:
         """Return the latest ended attempts of each schedule that a task has had, newest first."""

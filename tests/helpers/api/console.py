@@ -31,6 +31,7 @@ from edgetrain.server.api.runs.write_run_report import write_run_report
 from edgetrain.server.api.trainings.list_trainings import Trainings, list_trainings
 from edgetrain.server.reports.planning import Platform, estimate
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.enrolling import Invitations
 from edgetrain.server.state.fleet.reachable import lack_of_devices
@@ -47,7 +48,7 @@ from tests.helpers.fakes.api import FakeContext, FakeVersions
 from tests.helpers.fakes.contributions import MemoryTasks
 from tests.helpers.fakes.devices import API, Deployment
 from tests.helpers.fakes.federation import MemoryExecutions
-from tests.helpers.fakes.sagemaker import ENDPOINT
+from tests.helpers.fakes.sagemaker import ENDPOINT, Bucket
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import Federation, put_data, put_program
 
@@ -76,6 +77,7 @@ class Console:
         self.catalogue = Catalogue(self.stores.models)
         self.costs = RunCosts(self.stores, self.world.clock)
         self.changes = ChangeStore(TableRows(self.cloud.table, "table"))
+        self.promotions = Promotions(Bucket(self.stores.models), "models", sleep=lambda _: None)
         self.signs = True
         self.has_endpoints = True
         self.waiting = MemoryTasks()
@@ -122,7 +124,15 @@ class Console:
                 can_roll_out=self.signs,
                 has_endpoints=self.has_endpoints,
             ),
-            "StartPromotion": partial(start_promotion, catalogue, endpoints, "shared", self.executions, cloud.clock),
+            "StartPromotion": partial(
+                start_promotion,
+                catalogue,
+                endpoints,
+                "shared",
+                self.promotions.read_previous,
+                self.executions,
+                cloud.clock,
+            ),
             "GetPromotion": partial(get_promotion, self.executions),
             "RollOutModel": partial(roll_out_model, rollouts, catalogue),
             "RollBackModel": partial(roll_back_model, rollouts),

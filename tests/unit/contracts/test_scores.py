@@ -13,8 +13,8 @@ from edgetrain.models.runtime.frozen import measure_answers
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
 from edgetrain.models.runtime.metrics.task_metrics import measured
 from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
 from tests.helpers.fakes.programs import SPEC
+from tests.helpers.gate import decide_today
 
 ALARMING = {"loss": 2.0, "recall": 1.0, "auc": 0.5}
 USEFUL = {"loss": 0.3, "recall": 0.8, "auc": 0.9}
@@ -66,7 +66,7 @@ def test_the_first_score_decides_or_else_the_loss(metrics, classes, score):
 def test_without_a_score_a_metric_is_shown_but_does_not_decide():
     assert main_metric({"recall": 1.0}) == "recall"
     assert choose_shared_score({"recall": 1.0, "loss": 1.0}, {"recall": 0.5}) is None
-    decision = decide_going_live(Scores("loss", {"recall": 1.0, "loss": 1.0}, LIVE.version, {"recall": 0.5}))
+    decision = decide_today(Scores("loss", {"recall": 1.0, "loss": 1.0}, LIVE.version, {"recall": 0.5}))
     assert (decision.is_good_enough, decision.needs_person) == (False, True)
     assert "add a score such as" in decision.why
     assert compare_metrics(2, {"recall": 1.0}, 1, {"recall": 0.5}, is_same_data=True).metric is None
@@ -77,7 +77,7 @@ def test_a_model_that_always_alarms_is_worse_in_every_comparison():
     assert (comparison.metric, comparison.is_worse) == ("auc", True)
     assert WHY in comparison.summary
     spec = SPEC.model_copy(update={"metrics": ("recall", "auc")})
-    decision = decide_going_live(Scores(spec.score, ALARMING, LIVE.version, USEFUL))
+    decision = decide_today(Scores(spec.score, ALARMING, LIVE.version, USEFUL))
     assert not decision.is_good_enough
     assert WHY in decision.why
     assert find_shared_metric(*(make_yardstick(one, None, TrainingData()) for one in (ALARMING, USEFUL))) == "auc"

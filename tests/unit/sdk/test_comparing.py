@@ -5,7 +5,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.sdk.models.comparing import compare_on_same_data
-from edgetrain.server.comparison.on_test_set import LiveResult
+from edgetrain.server.comparison.on_test_set import VersionResult
 from edgetrain.server.state.live_version import read_manifest
 from tests.helpers.fakes.trainers import TRAINER, session_of, simulated
 
@@ -25,7 +25,7 @@ def test_a_difference_that_was_measured_anew_may_be_chance(tmp_path, monkeypatch
         }
     )
     old = stored.model_copy(update={"lineage": stored.lineage | {"dataset_id": "earlier"}})
-    results = (new.metrics, LiveResult({"accuracy": other}))
+    results = (VersionResult(new.metrics), VersionResult({"accuracy": other}))
     monkeypatch.setattr("edgetrain.server.comparison.on_test_set.measure_both", lambda *_: results)
     comparison = compare_on_same_data(federation, new, old, pytest.fail)
     doubt = "The difference may be chance: version 2's accuracy is 91.4 to 93.6 % with 95 % confidence."

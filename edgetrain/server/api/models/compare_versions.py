@@ -17,7 +17,8 @@ from edgetrain.server.api.http import Request, Response, fresh, parameters, read
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import ComparisonRequest, ComparisonStep
 from edgetrain.server.comparison.evidence import EvidenceStores
-from edgetrain.server.comparison.judging import judge_pair
+from edgetrain.server.comparison.gate import check_conclusive
+from edgetrain.server.comparison.judging import record_results
 from edgetrain.server.comparison.measuring import (
     Evaluation,
     VersionPair,
@@ -64,12 +65,10 @@ def compare_versions(
                 comparison=by_published_metrics, place=pair.place, run=results.input | {"run_id": results.run_id}
             )
         )
-    # Nothing goes live here, so the two arguments that only a promotion needs are None. `judge_pair` stores the results
-    # if they suffice for a comparison. Otherwise its decision explains why they do not.
-    decision = judge_pair(stores, pair, results, track_record=None, is_change_accepted=None)
-    # The same call as above now finds the results, if `judge_pair` has stored them.
+    doubt = check_conclusive(record_results(stores, pair, results))
+    # The same call as above now finds the results, if they were conclusive.
     measured = catalogue.compare(new, old)
-    return fresh(ComparisonStep(comparison=measured, obstacle=None if measured.is_same_data else decision.why))
+    return fresh(ComparisonStep(comparison=measured, obstacle=None if doubt is None else doubt.why))
 
 
 def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: places.FindSite) -> VersionPair | str:

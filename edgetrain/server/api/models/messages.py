@@ -91,7 +91,9 @@ class PromotionRequest(Contract):
 
     version: VersionNumber
     force: bool = Field(
-        default=False, strict=True, description="Also deploy a detector that does not beat a constant box."
+        default=False,
+        strict=True,
+        description="Also deploy a version that is worse than the live one, or than a constant box.",
     )
 
 

@@ -190,8 +190,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "releases",
         "Deploy a version to the task's endpoint",
         {200: Reply("The promotion has started", release_messages.PromotionEntry)},
-        ("worse_than_constant", *OF_DETECTOR),
-        f"The endpoint stays available. To roll it back, promote an earlier version. {FOR_RELEASERS}",
+        ("worse_than_live", "worse_than_constant", *OF_DETECTOR),
+        "The endpoint stays available. A version that is worse than the live one needs `force`, "
+        f"except in a rollback to the previous version. {FOR_RELEASERS}",
         RELEASERS,
         body=release_messages.PromotionRequest,
         example={"version": 1},

@@ -21,8 +21,7 @@ from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body, shown
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
 from edgetrain.server.api.models.messages import PromotionEntry, PromotionRequest
-from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
+from edgetrain.server.comparison.gate import decide_choice
 from edgetrain.server.state.central.endpoints import no_endpoint
 from edgetrain.storage.executions import Execution, Executions, fresh_run_id
 
@@ -31,6 +30,7 @@ def start_promotion(
     catalogue: Catalogue,
     endpoints: Mapping[str, str],
     shared: str | None,
+    read_previous: Callable[[str], int | None],
     executions: Executions,
     now: Callable[[], datetime],
     request: Request,
@@ -38,6 +38,7 @@ def start_promotion(
     """Check the version, start its promotion, and return that as running.
 
     `endpoints` maps the tasks that have their own endpoint to its name. All others use the `shared` one, if any.
+    `read_previous` returns the version that a task's last promotion has replaced.
 
     Raises:
         RequestRefused: the caller is not an operator, or the version is missing or unfit.
@@ -49,26 +50,26 @@ def start_promotion(
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
-    # A person's choice is refused only for a detector that does not beat a constant box, the baseline that gives the
-    # same box for every image. The comparison with the live version below gives no more than a warning.
-    scores = Scores.without_comparison(manifest.metrics)
-    decision = decide_going_live(scores, is_chosen_by_person=True, force=wanted.force)
-    if not decision.is_good_enough:
-        raise RequestRefused(
-            f"version {wanted.version} is not deployed without force: {decision.why}", code="worse_than_constant"
-        )
+    # The content of the task's `served.json`, which names the live version. It is read before the comparison, so that
+    # a version which goes live meanwhile is not replaced unseen.
+    before = catalogue.served_pointer(task)
     # The mapping would name the versions that endpoints came with. It is empty, so only a promoted one counts as live.
     live = catalogue.live(task, {})
     comparison = None
     if live is not None and live != wanted.version:
         comparison = catalogue.compare(manifest, catalogue.manifest(task, live))
+    decision = decide_choice(manifest.metrics, comparison, previous_version=read_previous(task), force=wanted.force)
+    if not decision.is_good_enough:
+        message = f"version {wanted.version} is not deployed without force: {decision.why}"
+        if "worse" in decision.reasons:
+            raise RequestRefused(message, code="worse_than_live")
+        raise RequestRefused(message, code="worse_than_constant")
     promotion = VersionPromotion(
         id=fresh_run_id(task, now()),
         task=task,
         version=wanted.version,
         endpoint=endpoint,
-        # The content of the task's `served.json`, which names the live version, before this promotion.
-        before=catalogue.served_pointer(task),
+        before=before,
         warning=warn_about(manifest, comparison, catalogue.read_onnx_caveats(manifest)),
     )
     # A deleted version still has its records, so the checks above do not notice that its files are gone.

@@ -16,7 +16,7 @@ def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskS
         since = format_time(now)
         if before is not None and before.outcome == ended.outcome:
             since = schedule.problem_since or before.due_at
-        return schedule.model_copy(update={"problem": ended.replace(yardstick=None), "problem_since": since})
+        return schedule.model_copy(update={"problem": ended, "problem_since": since})
     is_waiting = before is not None and before.outcome == "needs_person" and before.version is not None
     if ended.outcome in ("skipped", "withdrawn") or (ended.outcome == "nothing_new" and is_waiting):
         return schedule

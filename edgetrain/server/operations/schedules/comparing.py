@@ -25,10 +25,9 @@ from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import EvaluatedRound, Manifest, ReportedRound, RunInput
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
-from edgetrain.models.evaluation.yardsticks import raise_yardstick
 from edgetrain.models.inference.versions import explain_unusable
 from edgetrain.server.comparison.decision import Decision, add_promotion_command
-from edgetrain.server.comparison.judging import judge_pair, read_track_record
+from edgetrain.server.comparison.judging import judge_pair, read_pair_record
 from edgetrain.server.comparison.measuring import Evaluation, Results, VersionPair, measure_pair, read_result
 from edgetrain.server.operations.schedules.budgets import estimate_evaluation
 from edgetrain.server.operations.schedules.evidence import read_terms
@@ -94,10 +93,10 @@ def _conclude(
     terms = read_terms(stores, schedule, attempt)
     # Whether the operator allows a version with other inputs or outputs than the live one. None if that is left open.
     is_change_accepted = schedule.input.get("accept_interface_change")
-    track_record = read_track_record(
+    track_record = read_pair_record(
         stores, pair, results, terms, is_change_accepted=is_change_accepted, may_name_clients=True
     )
-    decision = judge_pair(stores, pair, results, track_record=track_record, is_change_accepted=is_change_accepted)
+    decision = judge_pair(stores, pair, results, track_record, is_change_accepted=is_change_accepted)
 
     clients = track_record.own.training.clients
     missing = _list_missing_devices(stores, pair, results)
@@ -123,11 +122,10 @@ def _conclude(
     if (unusable := explain_unusable(new)) is not None:
         return attempt.end("needs_person", f"{why}. But {unusable}")
     if decision.needs_person:
-        why = add_promotion_command(why, new.task, new.version)
+        why = add_promotion_command(why, new.task, new.version, needs_force=decision.needs_force)
         return attempt.end("needs_person", why + advise_rollout(schedule, new.version))
     phase = "rolling_out" if terms.has_stages else "promoting"
-    # The yardstick is what later versions will have to reach once this one is live.
-    return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, track_record.own)).explain(why)
+    return attempt.replace(phase=phase).explain(why)
 
 
 def _list_missing_devices(stores: RetrainingStores, pair: VersionPair, results: Results | str) -> list[str]:

@@ -8,14 +8,12 @@ from edgetrain.server.state.live_version import read_manifest
 
 
 def read_terms(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attempt) -> ReleaseTerms:
-    """Return what an attempt's version has to reach.
-
-    A live version that a person has chosen has no `earlier` yardstick.
-    """
+    """Return what an attempt's version has to reach."""
     has_stages = schedule.rollout is not None
     if attempt.live_version is None:
         return ReleaseTerms(has_stages=has_stages)
-    live = read_manifest(stores.models, attempt.task, attempt.live_version)
-    kept = (one.yardsticks.get(str(live.version)) for one in stores.schedules.schedules(attempt.task))
-    earlier = next(filter(None, kept), None)
-    return read_live_terms(stores, live).model_copy(update={"earlier": earlier, "has_stages": has_stages})
+    terms = read_live_terms(stores, read_manifest(stores.models, attempt.task, attempt.live_version))
+    # Release 0.8 stored a version's yardstick in the row of the schedule that had promoted it.
+    kept = (one.yardsticks.get(str(attempt.live_version)) for one in stores.schedules.schedules(attempt.task))
+    earlier = terms.earlier or next(filter(None, kept), None)
+    return terms.model_copy(update={"earlier": earlier, "has_stages": has_stages})

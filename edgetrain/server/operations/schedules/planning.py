@@ -27,7 +27,6 @@ from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.live_version import choose_base, find_live_version, read_manifest
 from edgetrain.server.state.schedules import get_epsilon, summarise_schedule
-from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.inputs import parse_as, parse_input
 from edgetrain.server.validation.new_tests import explain_known_tests
 from edgetrain.server.validation.places import (
@@ -124,12 +123,6 @@ def _hash_data(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attemp
     return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()
 
 
-def _is_only_rolled_out(stores: RetrainingStores, attempt: Attempt) -> bool:
-    """Return whether the live version was never promoted, so that a central training would not compare with it."""
-    served = find_live(stores.models, attempt.task)
-    return attempt.live_version is not None and (served is None or served.version != attempt.live_version)
-
-
 def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, alike: Sequence[Attempt]) -> Attempt:
     """Plan a federated run.
 
@@ -209,15 +202,8 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
 
 def _plan_training(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, instance_type: str) -> Attempt:
     """Plan a central training, with a time limit that the rest of the budget pays for."""
-    if _is_only_rolled_out(stores, attempt):
-        return attempt.end(
-            "needs_person",
-            f"devices run version {attempt.live_version}, but a central training compares only with a promoted "
-            f"version: run `edgetrain models promote {attempt.task} --version {attempt.live_version}`",
-        )
-    # By default, a schedule's new version may not be worse than the live one by any margin.
     index = find_index(stores.data, attempt.task)
-    given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version, index)
+    given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, index)
     training = parse_as(TrainingInput, given)
     dollars_per_second = budgets.price_job(training.instance_type or instance_type, 1)
     if (why := budgets.explain_spent_budget(entry, dollars_per_second * budgets.MIN_JOB_SECONDS)) is not None:

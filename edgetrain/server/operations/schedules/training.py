@@ -13,12 +13,11 @@ import json
 from datetime import datetime
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
+from edgetrain.contracts import EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.contracts.sites.answers import names_refusal
 from edgetrain.errors import PrivacyBudgetSpent, SpendingUnconfirmed
 from edgetrain.federated.fleet.stage_plans import format_stage_options
-from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick, raise_yardstick
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.evidence import read_terms
 from edgetrain.server.operations.schedules.releasing import end_overtaken, note_promotion
@@ -127,10 +126,6 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
     if (terms := record.input.release_terms) is not None:
         if scored.live_version not in (None, terms.live_version):
             return end_overtaken(attempt, f"version {scored.live_version} went live meanwhile")
-        index = read_record(stores.data, keys.dataset_index(record.task, record.dataset_id), DataIndex)
-        # A yardstick is the level that later versions have to reach once this one is live. It never falls.
-        yardstick = make_yardstick(scored.metrics, scored.quality, count_imported(index))
-        attempt = attempt.replace(yardstick=raise_yardstick(terms, yardstick))
         # With stages, the version goes live only after its roll-out to devices.
         if scored.is_good_enough and terms.has_stages:
             return attempt.replace(phase="rolling_out").explain(scored.why)

@@ -16,11 +16,11 @@ from edgetrain.models.runtime.frozen import measure
 from edgetrain.notes import Note
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.comparison.on_test_set import NotComparable, convert_inputs, measure_by_names
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.trainers import session_of, simulated
+from tests.helpers.gate import decide_today
 
 HEAT = Number("Heat", mean=5)
 LINE = Category("Line", ["A", "B"])
@@ -56,7 +56,7 @@ def find_change(new, old=None):
 def test_a_change_is_named_and_refused_input_needs_a_confirmation(new, old, refuses, words):
     for answer, goes_live in ((None, not refuses), (True, True), (False, False)):
         scores = Scores("accuracy", {"accuracy": 1}, LIVE.version, LIVE.metrics, change=find_change(new, old))
-        decision = decide_going_live(scores, is_change_accepted=answer)
+        decision = decide_today(scores, is_change_accepted=answer)
         assert decision.is_good_enough == goes_live
         assert words in decision.why + "."
         assert ("models promote toy --version 2" in decision.explain("toy", 2)) != goes_live

@@ -49,7 +49,14 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
     }
     sites = {"not_a_site", "not_a_device"}  # tests/unit/clients/site/test_membership.py
     operators = {  # test_console.py, test_releases.py, test_fleet.py
-        *("not_an_operator", "not_a_detector", "worse_than_constant", "promotion_not_found", "version_damaged"),
+        *(
+            "not_an_operator",
+            "not_a_detector",
+            "worse_than_constant",
+            "worse_than_live",
+            "promotion_not_found",
+            "version_damaged",
+        ),
         *("signing_disabled", "nothing_to_roll_back", "rollout_changed"),
         *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
     }

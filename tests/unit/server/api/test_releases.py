@@ -146,6 +146,27 @@ def test_a_detector_that_does_not_beat_a_constant_box_needs_force(console: Conso
     assert console.ask("POST", "/models/objects/promotions", {"version": 2, "force": True}).status == 200
 
 
+def test_a_worse_version_needs_force_except_in_a_rollback(console: Console) -> None:
+    versions = console.cloud.versions
+
+    def promote(version: int, **fields: bool) -> str | None:
+        """Return the code of the refusal. Without one, the promotion is completed."""
+        answer = console.ask("POST", "/models/objects/promotions", {"version": version, **fields})
+        if answer.status != 200:
+            return answer.error
+        pointers = console.promotions
+        pointers.point(console.catalogue.manifest("objects", version), versions, pointers.standing("objects"))
+        return None
+
+    versions.publish("objects", 3)
+    for version, score in ((1, 0.7), (2, 0.8), (3, 0.6)):
+        rewrite(versions, "objects", version, metrics={"ap50": score})
+    assert [promote(1), promote(2), promote(3)] == [None, None, "worse_than_live"]
+    assert len(console.executions.known) == 2
+    assert [promote(1), promote(3), promote(3, force=True)] == [None, "worse_than_live", None]
+    assert [promote(1), promote(3)] == [None, "worse_than_live"], "a rollback is not undone without force"
+
+
 def test_a_poor_detector_goes_live_with_a_warning_by_every_route(console: Console) -> None:
     rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.2}, lineage=AQUARIUM.to_lineage())
     begun = console.ask("POST", "/models/objects/promotions", {"version": 2}).json

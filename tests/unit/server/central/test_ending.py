@@ -25,12 +25,12 @@ from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
 from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
 from tests.helpers.fakes.sagemaker import ENDPOINT
+from tests.helpers.gate import decide_today
 
 pytestmark = pytest.mark.tensorflow
 
@@ -115,7 +115,7 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
     ],
 )
 def test_an_error_may_rise_by_a_fraction_of_itself(metric, new, old, is_good_enough, why):
-    decision = decide_going_live(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
+    decision = decide_today(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
     assert (decision.is_good_enough, decision.why.partition(": ")[2]) == (is_good_enough, why)
 
 

@@ -1,4 +1,4 @@
-"""The reasons for which a schedule leaves a version to a person."""
+"""The reasons for which the gate leaves a version to a person."""
 
 import numpy as np
 import pytest

@@ -416,8 +416,9 @@ def test_a_central_job_gets_the_time_that_is_left_and_the_other_function_rolls_o
     name = cloud.tick(services=central).id
     given = cloud.running()[1]
     training = TrainingInput(**given)
+    assert training.margin == 0
     assert given.pop("release_terms").items() >= {"live_version": 1, "has_stages": True}.items()
-    assert given == {"task": "toy", "margin": 0, "base_version": 1, "max_seconds": 2 * 3600 - 1800}
+    assert given == {"task": "toy", "base_version": 1, "max_seconds": 2 * 3600 - 1800}
     texts = dict.fromkeys(("task", "dataset_id", "job_name", "execution_arn", "created_at", "code_version"), "toy")
     texts["dataset_id"] = read_index(cloud.data, "toy").dataset_id
     scores = {
@@ -439,7 +440,7 @@ def test_a_central_job_gets_the_time_that_is_left_and_the_other_function_rolls_o
     done = cloud.tick()
     assert (done.outcome, done.rollout, done.dollars) == ("in_stages", 1, pytest.approx(1.5 * 0.23))
     cloud.pass_stages()
-    assert (cloud.promote().outcome, cloud.row.yardsticks["2"].metrics) == ("promoted", {"accuracy": 0.9})
+    assert cloud.promote().outcome == "promoted"
     change_task(cloud)
     assert cloud.tick(DAY, central).outcome == "budget_spent"
 

@@ -13,10 +13,12 @@ from edgetrain.contracts.schedules import format_time
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
 from edgetrain.models.evaluation.yardsticks import raise_yardstick
 from edgetrain.server.comparison.decision import Decision
+from edgetrain.server.comparison.evidence import read_live_terms, record_yardstick
 from edgetrain.server.comparison.facts import Scores, TrackRecord
 from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.operations.schedules.planning import make_attempt
 from tests.helpers.fakes.schedules import DAY, PLAN, Scheduled
+from tests.helpers.gate import decide_today
 
 CLASSES = 4
 DEVICES = 4
@@ -82,19 +84,19 @@ class Fleet:
         live = cloud.served
         new, test = self.train("rollback" if fault == "halt" else fault, self.rng.integers(DEVICES))
         today = measure(self.models[live].centroids, *test)
-        scores = Scores("accuracy", new.published.metrics, live, today.metrics)
-        terms = ReleaseTerms(
-            live_version=live, live=self.models[live].published, earlier=cloud.row.yardsticks.get(str(live))
-        )
+        scores = Scores("accuracy", new.published.metrics, live, today.metrics, examples=today.test_examples)
+        earlier = read_live_terms(cloud.stores, cloud.versions[live - 1]).earlier
+        terms = ReleaseTerms(live_version=live, live=self.models[live].published, earlier=earlier)
         record = TrackRecord(new.published, terms, finds=new.published.classes, live_finds=today.classes)
-        if not self.decide(scores, track_record=record).is_good_enough:
-            return decide_going_live(scores).is_good_enough
+        if not self.decide(scores, record).is_good_enough:
+            return decide_today(scores).is_good_enough
         version = cloud.publish().version
         self.models[version] = new
         attempt = make_attempt(cloud.row, format_time(cloud.now)).replace(
             phase="rolling_out", live_version=live, version=version
         )
-        cloud.schedules.replace(cloud.row, current=attempt.replace(yardstick=raise_yardstick(terms, new.published)))
+        record_yardstick(cloud.models, "toy", version, raise_yardstick(terms, new.published))
+        cloud.schedules.replace(cloud.row, current=attempt)
         self.play_stages(fault)
         return False
 
@@ -140,9 +142,7 @@ def test_the_live_model_never_gets_clearly_worse_and_good_retraining_is_promoted
 
 @pytest.mark.parametrize("fault", FAULTS[:3])
 def test_a_decision_by_todays_examples_fails_with_each_fault_in_the_data(fault):
-    assert "the live model got clearly worse" in find_violations(
-        0, lambda scores, **_: decide_going_live(scores), [fault]
-    )
+    assert "the live model got clearly worse" in find_violations(0, lambda scores, _: decide_today(scores), [fault])
 
 
 def test_a_decision_that_never_promotes_fails():

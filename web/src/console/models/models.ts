@@ -88,9 +88,9 @@ export class Models {
     return request(this.api, path`/models/${task}/${version}/monitoring`, responses.Monitoring);
   }
 
-  /** Begin to serve a version on the task's endpoint. `force` allows one that is worse than a constant answer. */
+  /** Begin to serve a version on its endpoint. `force` allows one that is worse than the live one or a constant. */
   promote(task: string, version: number, force: boolean): Promise<Promotion> {
-    const kinds = { worse_than_constant: "worse-than-constant" } as const;
+    const kinds = { worse_than_constant: "worse-than-constant", worse_than_live: "worse-than-live" } as const;
     return request(
       this.api,
       path`/models/${task}/promotions`,

@@ -64,8 +64,11 @@ export async function askPromotion(
   forcing.hidden = true;
   const work = async () => {
     await checkEndpointIsAsShown(models, shown);
-    return models.promote(task, version, force.checked).catch((error: unknown) => {
-      forcing.hidden &&= failureOf(error).kind !== "worse-than-constant";
+    // The dialog is not sent for a worse version until the box of `confirmWorse` is ticked.
+    const isForced = force.checked || comparison?.is_worse === true;
+    return models.promote(task, version, isForced).catch((error: unknown) => {
+      const { kind } = failureOf(error);
+      forcing.hidden &&= kind !== "worse-than-constant" && kind !== "worse-than-live";
       throw error;
     });
   };
