@@ -123,6 +123,7 @@ CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdat
 MANIFEST = "models/*/manifest.json"
 ONNX = "models/*/onnx.json"
 COMPARISON = "models/*/comparison.json"
+YARDSTICK = "models/*/yardstick.json"
 LABELS = ("models/*/detector.json", "models/*/task.json", "models/*/served.json")
 ROUND = tuple(f"runs/*/rounds/*/{name}.json" for name in ("cohort", "sealed", "closed", "evaluated", "reported"))
 EXECUTIONS = (

@@ -48,7 +48,7 @@ def followed(reader: Reader, image: Path, instead: dict[str, str]) -> tuple[list
     central, federated = (printed[f"edgetrain {verb} --task detection"] for verb in ("train", "federate"))
     assert "detection version 1 is live" in central
     assert (reader.folder / "boxes.jpg").is_file()
-    assert "version 2 is live" in printed["edgetrain models promote detection --version 2"]
+    assert "version 2 is live" in printed["edgetrain models promote detection --version 2 --force"]
     answer = json.loads(reader.run("edgetrain detect new.jpg --task detection --user me --json 2>/dev/null"))
     (of_device,) = (text for command, text in printed.items() if command.startswith("edgetrain device run"))
     (seen,) = (json.loads(line) for line in of_device.splitlines() if line.startswith("{"))

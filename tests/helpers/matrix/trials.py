@@ -88,7 +88,8 @@ class Trials:
             run = owners.work_until_done(self._operator.run(run_id), workers).run
         version = run.model.version
         # A trainer's file exports the model that is served.
-        run_command("models", "promote", task if cell.model == TRAINER else task.stem, "--version", version)
+        # Other cells train the same task with other settings, so the live version may be a better one.
+        run_command("models", "promote", task if cell.model == TRAINER else task.stem, "--version", version, "--force")
         run_command("models", "rollout", task.stem, version)
         answers = self._operator.models.predict(task.stem, data.new, version=version)
         return run, answers, [self._ask_device(task, data), self._ask_api(task, data)]

@@ -69,7 +69,7 @@ def test_a_trained_version_answers_through_the_api(deployment, api, cloud, recor
     deployment.import_data(TASK, clients=10)
     assert Player(cloud).play(run_id="main-path", rounds=3, clients_per_round=10).status == "SUCCEEDED"
     version = deployment.run("main-path").read().model.version
-    deployment.models.promote(TASK, version)
+    deployment.models.promote(TASK, version, force=True)  # another test may have left a better version live
     seven = json.loads((ROOT / "examples/seven.json").read_text())
     reply = post(api, f"/predictions?task={TASK}", json.dumps(seven).encode(), "application/json")
     assert (reply.json()["predictions"][0]["label"], reply.headers["X-Model-Version"]) == ("7", str(version))

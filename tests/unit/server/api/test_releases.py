@@ -158,7 +158,7 @@ def test_a_worse_version_needs_force_except_in_a_rollback(console: Console) -> N
         pointers.point(console.catalogue.manifest("objects", version), versions, pointers.standing("objects"))
         return None
 
-    versions.publish("objects", 3)
+    console.cloud.publish(3)
     for version, score in ((1, 0.7), (2, 0.8), (3, 0.6)):
         rewrite(versions, "objects", version, metrics={"ap50": score})
     assert [promote(1), promote(2), promote(3)] == [None, None, "worse_than_live"]

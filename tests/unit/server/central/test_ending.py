@@ -24,6 +24,7 @@ from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
+from edgetrain.server.comparison.evidence import read_live_terms
 from edgetrain.server.comparison.facts import Scores
 from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
@@ -86,7 +87,7 @@ def test_a_training_without_a_base_keeps_an_operators_live_thresholds(central, m
         monkeypatch.setattr("edgetrain.server.central.start_training.find_released_version", lambda *_: 2)
     found = trained(central, models["trained"], "second")
     assert "keeps the thresholds that an operator has chosen for version 2" in found.remarks[0]
-    assert ("Both have the thresholds that an operator has chosen" in found.why) == is_promoted
+    assert "Both have the thresholds that an operator has chosen" in found.why
     assert (
         read_own_spec(store, read_manifest(store, "digits", registered(central, "second").version)).thresholds == chosen
     )
@@ -99,9 +100,12 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
     make_live(central)
     worse = trained(central, models["untrained"], "second")
     assert (worse.is_good_enough, worse.live_version) == (False, 1)
-    assert "below the margin of 0.01" in worse.why
+    assert "for version 1: worse" in worse.why
     assert worse.live_metrics["accuracy"] > worse.metrics["accuracy"]
-    assert trained(central, models["untrained"], "third", margin=1.0).is_good_enough
+    lenient = trained(central, models["untrained"], "third", margin=1.0)
+    assert "within the margin of 1" in lenient.why
+    assert (lenient.needs_person, worse.needs_force, lenient.needs_force) == (True, True, False)
+    assert "clearly worse than" in lenient.why, "a margin does not excuse falling far behind the published result"
 
 
 @pytest.mark.parametrize(
@@ -117,6 +121,16 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
 def test_an_error_may_rise_by_a_fraction_of_itself(metric, new, old, is_good_enough, why):
     decision = decide_today(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
     assert (decision.is_good_enough, decision.why.partition(": ")[2]) == (is_good_enough, why)
+
+
+def test_only_a_version_that_passes_is_registered_with_a_yardstick(central, models):
+    first = trained(central, models["trained"])
+    registered(central)
+    make_live(central)
+    trained(central, models["untrained"], "second")
+    registered(central, "second")
+    passed, held = (read_live_terms(central.stores, read_manifest(central.stores.models, "digits", n)) for n in (1, 2))
+    assert (passed.earlier.metrics, held.earlier) == (first.metrics, None)
 
 
 def test_a_version_without_a_frozen_model_cannot_be_compared(central, models):
@@ -328,7 +342,7 @@ def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_o
 @pytest.mark.parametrize(
     ("terms", "is_promoted", "words"),
     [
-        ({"live_version": 1}, True, "within the margin"),
+        ({"live_version": 1}, True, "no worse"),
         ({"live_version": 1, "has_stages": True}, False, "after the last stage"),
         ({"live_version": 1, "earlier": {"training": {"clients": 99}}}, False, "learned from 99 clients"),
         ({"live_version": 7}, False, "version 1 went live during the schedule's attempt"),

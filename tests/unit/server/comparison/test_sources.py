@@ -82,7 +82,7 @@ def test_chance_in_a_few_sources_neither_holds_a_version_back_nor_alarms():
             new, old = toss(seed, rows, **options)
             own, live = (make_yardstick(one.metrics, one.assessment, TrainingData()) for one in (new, old))
             # Today's examples are a tie, so only the published results can raise a doubt.
-            tie = Scores("accuracy", new.metrics, live_version=1, live_metrics=new.metrics)
+            tie = Scores("accuracy", new.metrics, live_version=1, live_metrics=new.metrics, examples=100)
             record = TrackRecord(own, ReleaseTerms(live_version=1, live=live))
             held += decide_going_live(tie, track_record=record).needs_person
             evaluation = describe(2, new).model_copy(update={"baseline": {}})

@@ -86,11 +86,20 @@ def test_the_first_version_is_promoted_once(published):
     assert promote(published) == (decided, 7)
 
 
-def test_a_poor_detector_is_promoted_with_a_warning(published):
+def test_a_poor_detector_is_held_back_unless_it_replaces_one_that_is_no_better(published, monkeypatch):
     models = published.stores.models
     key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
     poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}, "lineage": {}})
     models.put(key, poor.model_dump_json().encode())
+    undecided = published.state_table.run(RUN)
+    decided, live = promote(published)
+    assert (live, decided.obstacle) == (None, "needs_person")
+    assert decided.why.startswith("its verdict is that it is a poor model")
+    assert decided.why.endswith("`edgetrain models promote toy --version 1`")
+
+    published.state_table.change_run(RUN, lambda _: undecided)
+    make_live(published)
+    monkeypatch.setattr(on_test_set, "measure_version", scoring(0.8))
     decided, live = promote(published)
     assert (live, decided.warning) == (1, "Warning: this version is a poor detector: its AP50 is 0.200.")
 
