@@ -439,6 +439,7 @@ GRANTS = {
         *reads("Data", *INDEX),
         *reads("Runs", RUN, *ROUND[-2:], "runs/*/rounds/*/quality.json"),
         *reads("Models", "models/*", "programs/*/current.json", "programs/*/task.json", "schedules/*/rollout.json"),
+        f"s3:PutObject ${{ModelsBucket.Arn}}/{YARDSTICK}",
         f"s3:PutObject ${{ModelsBucket.Arn}}/{COMPARISON}",
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         *rows("GetItem PutItem Query DeleteItem", "SCHEDULES"),
