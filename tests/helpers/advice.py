@@ -42,6 +42,9 @@ FOLLOWED: Final = {
         "on_test_set.py: evaluate --data",
         "new_tests.py: evaluate --data",
     ),
+    "unit/cli/test_promote.py::test_a_script_promotes_a_worse_version_only_with_force": (
+        "decision.py: models promote {} --version {} --force",
+    ),
     "unit/server/rounds/test_known_tests.py::test_without_enough_new_examples_there_is_no_figure": (
         "new_tests.py: --base-version",
     ),

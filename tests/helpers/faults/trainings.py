@@ -3,16 +3,22 @@
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 from queue import SimpleQueue
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, ServedPointer, TensorSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
-from edgetrain.datasets.boxes.images import ImageSource
+from edgetrain.datasets.boxes.checks import Box
+from edgetrain.datasets.boxes.images import AnnotatedImage, ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import TrainingNotFound
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.detection import detections
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.data.client_data import import_clients
@@ -24,7 +30,7 @@ from edgetrain.storage.executions import Execution
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.builtin.digits import Digits
-from edgetrain.tasks.builtin.objects import INPUT
+from edgetrain.tasks.builtin.objects import INPUT, pretrained_files
 from edgetrain.tasks.partition import Split
 from tests.helpers.faults.playing import Playing, is_typed, require, sha256
 
@@ -32,7 +38,8 @@ TASK = Digits.name
 MODEL = "mlp"
 #: Tasks with an endpoint.
 SERVED = ("objects", "detection")
-SCENES = 20
+#: Half of them are test images. The gate compares two versions only on 20 or more.
+SCENES = 60
 #: With spot instances, a killed job continues.
 TRAINING_INPUT: Mapping[str, Any] = {"model": MODEL, "epochs": 2, "seed": 3, "spot": True}
 #: Files that are reproducible. Keras's own formats contain times and random names.
@@ -54,6 +61,35 @@ class Photographs(Detection):
     """Images in the pretrained detector's size, because the functions that measure a model cannot scale them."""
 
     x = TensorSpec(name="x", shape=(INPUT.height, INPUT.width, 3))
+
+
+class KnownScenes(GeneratedScenes):
+    """Scenes whose objects are those that the pretrained detector finds.
+
+    That detector stands in for a job's result, and goes live only if it is good on these.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(SCENES, 0)
+
+    def __iter__(self) -> Iterator[AnnotatedImage]:
+        with TemporaryDirectory() as folder:
+            for name, body in pretrained_files().items():
+                Path(folder, name).write_bytes(body)
+            detector = Detector(Path(folder))
+            for number, scene in enumerate(super().__iter__()):
+                seen = detector.detect(resize(read_image(scene.read()).rgb, INPUT.height, INPUT.width))
+                objects = tuple(
+                    Box(100 * scene.id + place, one.label, *_measure_in_pixels(one, scene.width))
+                    for place, one in enumerate(seen)
+                    if one.label < len(self.labels)
+                )
+                yield replace(scene, boxes=objects, held_out=number % 2 == 1)
+
+
+def _measure_in_pixels(found: detections.Detection, side: int) -> tuple[float, float, float, float]:
+    """Return a detection's left, top, width and height in a square image."""
+    return side * found.xmin, side * found.ymin, side * (found.xmax - found.xmin), side * (found.ymax - found.ymin)
 
 
 @dataclass(frozen=True)
@@ -92,7 +128,7 @@ class Trainings(Playing[Published]):
         for place in self.places:
             if place in SERVED:
                 task = _called(Photographs, place)
-                import_clients(self._federation, task, ImageSource(task, GeneratedScenes(SCENES, 0), HoldOut()))
+                import_clients(self._federation, task, ImageSource(task, KnownScenes(), HoldOut()))
             else:
                 import_data(self._federation, _called(Digits, place), Split(clients=3, alpha=1.0, seed=5))
 

@@ -18,6 +18,7 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
+from edgetrain.models.detection.detections import Detection
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.sdk.data.task_data import make_current
 from edgetrain.server.central.ending import fail_training, reject_model
@@ -315,17 +316,18 @@ def test_examples_that_the_live_version_knows_do_not_count_and_too_many_leave_it
 @pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
     spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
-    measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
+    # It finds two of three objects, so its verdict does not hold it back.
+    measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((), *[(Detection(0, 0.9, 0, 0, 1, 1),)] * 2), 0.3)
     monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_, **__: measured)
     monkeypatch.setattr(
         "edgetrain.server.central.score_model._read_examples",
-        lambda *_: (None, {"y": np.float32([[[0, 0, 0, 1, 1, 0]]])}),
+        lambda *_: (None, {"y": np.float32([[[0, 0, 0, 1, 1, 0]]] * 3)}),
     )
     monkeypatch.setattr("edgetrain.server.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
     assert ("a constant box in every image has 0.6200" in found.why) != is_good_enough
-    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (1, "earlier", 1)
+    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (3, "earlier", 1)
 
 
 def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_ones(central, models):
