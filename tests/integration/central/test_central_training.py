@@ -20,6 +20,7 @@ from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, fo
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
+from tests.helpers.cloud.live import forget_live_version
 from tests.helpers.cloud.served import processes
 from tests.helpers.cloud.session import Cloud
 from training_jobs.checkpoints import KEPT_CHECKPOINTS
@@ -32,6 +33,7 @@ HARDLY = {"epochs": 1, "learning_rate": 1e-6}
 
 @pytest.fixture(scope="module")
 def trainings(cloud: Cloud) -> Trainings:
+    forget_live_version(cloud, TASK)
     import_data(cloud.federation, get_task(TASK), Split(clients=5, alpha=1.0, seed=3))
     return connect_trainings(cloud.connection)
 
@@ -45,7 +47,7 @@ def play(trainings: Trainings, **given: Any) -> tuple[TrainingDocument, list[str
 
 @pytest.fixture(scope="module")
 def live(trainings: Trainings) -> tuple[TrainingDocument, list[str]]:
-    return play(trainings, training_id="central-live", epochs=6, margin=1.0)
+    return play(trainings, training_id="central-live", epochs=6)
 
 
 def pointer(cloud: Cloud) -> int:
@@ -72,14 +74,14 @@ def test_a_worse_model_is_registered_and_the_live_one_stays(cloud, trainings, li
     assert document.status == "REJECTED"
     assert document.live_version == live[0].version
     assert document.metrics["accuracy"] < document.live_metrics["accuracy"]
-    assert "below the margin of 0.01" in document.why
+    assert f"for version {live[0].version}: worse. To promote it" in document.why
     assert find_model(cloud.federation, TASK, document.version).lineage["architecture"] == "central"
     assert pointer(cloud) == live[0].version
 
 
 def test_a_training_may_begin_with_a_versions_weights(trainings, live):
     """With the weights of a good version, almost no training is enough for a good result."""
-    document, _ = play(trainings, base_version=live[0].version, **HARDLY)
+    document, _ = play(trainings, base_version=live[0].version, margin=0.01, **HARDLY)
     assert document.status == "PROMOTED"
     assert document.metrics["accuracy"] == pytest.approx(live[0].metrics["accuracy"], abs=0.01)
 

@@ -25,7 +25,9 @@ from edgetrain.sdk.models.sources import download_model
 from edgetrain.sdk.session import Session
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
+from tests.helpers.cloud.live import forget_live_version
 from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.session import Cloud
 
 SCENES = 40
 
@@ -79,13 +81,11 @@ def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
     assert 0 < np.median(np.abs(boxes - wanted["boxes"])) < 0.05
 
 
-def test_a_run_promotes_its_result_unless_it_is_worse(player: Player, tmp_path: Path) -> None:
+def test_a_run_promotes_its_result_unless_it_is_worse(cloud: Cloud, player: Player, tmp_path: Path) -> None:
     player.data(clients=3, seed=1)
     models = player.federation.models
     pointer = keys.served_pointer("digits")
-    models.delete(
-        list(models.versions(pointer))
-    )  # a central training in the same cloud may have promoted a better version
+    forget_live_version(cloud, "digits")
 
     def promotion(**client: float) -> tuple[int, RunPromotion | None]:
         manifest = published(player, tmp_path, promote=True, client=client)
@@ -93,9 +93,10 @@ def test_a_run_promotes_its_result_unless_it_is_worse(player: Player, tmp_path: 
 
     try:
         version, first = promotion()
-        _, second = promotion(learning_rate=1e-9)
+        worse, second = promotion(learning_rate=1e-9)
         assert (first.is_promoted, second.is_promoted) == (True, False), (first, second)
-        assert second.why.endswith(f"for version {version}: worse")
+        assert f"for version {version}: worse. To promote it" in second.why
+        assert second.why.endswith(f"`edgetrain models promote digits --version {worse} --force`")
         assert read_record(models, pointer, ServedPointer).version == version
     finally:
-        models.delete(list(models.versions(pointer)))
+        forget_live_version(cloud, "digits")
