@@ -22,7 +22,11 @@ def test_a_device_sees_more_after_its_images_were_corrected(tmp_path):
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert done.returncode == 0, done.stderr
     output = json.loads(done.stdout)
-    assert (output["first"]["status"], output["second"]["status"]) == ("PROMOTED", "PROMOTED")
+    # After so few epochs, the first version is poor. The gate holds it back, and the demo promotes it.
+    assert (output["first"]["status"], output["second"]["status"]) == ("REJECTED", "PROMOTED")
+    assert "it is a poor model" in output["first"]["why"]
+    assert "version 1 is promoted by hand, and is live" in done.stderr
+    assert output["second"]["live_version"] == output["first"]["version"]
     assert output["second"]["version"] == output["first"]["version"] + 1
     assert output["second"]["input"]["base_version"] == output["first"]["version"]
     assert output["second"]["dataset_id"] != output["first"]["dataset_id"]

@@ -22,14 +22,17 @@ from edgetrain.cli.demos.loop.device import TASK, Device
 from edgetrain.cli.demos.loop.night_scenes import is_wrong, score, sheet, sights
 from edgetrain.cli.demos.loop.reviewer import review
 from edgetrain.cli.steps import Say, Steps
+from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import LABELS, GeneratedScenes
+from edgetrain.models.detection.baselines import worse_than_constant
 from edgetrain.sdk.cloud.clouds import poll_interval
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.data.importing import import_task
+from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.documents import LoopDocument, TrainingDocument
 from edgetrain.sdk.feedback.access import connect_feedback
 from edgetrain.sdk.fleet.publisher import connect_publisher
@@ -78,6 +81,7 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
             labels = _import(connection, scenes, say)
         with steps.step("Train the first version, and deploy it to its endpoint") as say:
             first = _train(connection, settings, say)
+            _promote_if_held_back(connection, first, say)
         with steps.step("Enrol a device, and roll the version out to it") as say:
             _enrol(connection, machine, read_outputs(connection)["ApiUrl"])
             _roll_out(connection, first, say)
@@ -128,6 +132,13 @@ def _train(connection: Connection, training_input: dict[str, Any], say: Say) -> 
     document = ended(trainings, started)
     say(f"version {document.version}: {document.why}")
     return document
+
+
+def _promote_if_held_back(connection: Connection, first: TrainingDocument, say: Say) -> None:
+    """Promote a poor first version as an operator would, because the demo shows how it gets better."""
+    if first.status != "PROMOTED" and worse_than_constant(first.metrics) is None:
+        promotion = Deployment(lambda: connection, SILENT).models.promote(first.task, first.version)
+        say(f"version {promotion.version} is promoted by hand, and is live")
 
 
 def _enrol(connection: Connection, machine: Device, url: str) -> None:
