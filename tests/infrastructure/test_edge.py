@@ -123,6 +123,7 @@ CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdat
 MANIFEST = "models/*/manifest.json"
 ONNX = "models/*/onnx.json"
 COMPARISON = "models/*/comparison.json"
+YARDSTICK = "models/*/yardstick.json"
 LABELS = ("models/*/detector.json", "models/*/task.json", "models/*/served.json")
 ROUND = tuple(f"runs/*/rounds/*/{name}.json" for name in ("cohort", "sealed", "closed", "evaluated", "reported"))
 EXECUTIONS = (
@@ -438,6 +439,7 @@ GRANTS = {
         *reads("Data", *INDEX),
         *reads("Runs", RUN, *ROUND[-2:], "runs/*/rounds/*/quality.json"),
         *reads("Models", "models/*", "programs/*/current.json", "programs/*/task.json", "schedules/*/rollout.json"),
+        f"s3:PutObject ${{ModelsBucket.Arn}}/{YARDSTICK}",
         f"s3:PutObject ${{ModelsBucket.Arn}}/{COMPARISON}",
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         *rows("GetItem PutItem Query DeleteItem", "SCHEDULES"),

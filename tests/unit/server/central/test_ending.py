@@ -18,19 +18,21 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
+from edgetrain.models.detection.detections import Detection
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.sdk.data.task_data import make_current
 from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
+from edgetrain.server.comparison.evidence import read_live_terms
 from edgetrain.server.comparison.facts import Scores
-from edgetrain.server.comparison.gate import decide_going_live
 from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
 from tests.helpers.fakes.sagemaker import ENDPOINT
+from tests.helpers.gate import decide_today
 
 pytestmark = pytest.mark.tensorflow
 
@@ -86,7 +88,7 @@ def test_a_training_without_a_base_keeps_an_operators_live_thresholds(central, m
         monkeypatch.setattr("edgetrain.server.central.start_training.find_released_version", lambda *_: 2)
     found = trained(central, models["trained"], "second")
     assert "keeps the thresholds that an operator has chosen for version 2" in found.remarks[0]
-    assert ("Both have the thresholds that an operator has chosen" in found.why) == is_promoted
+    assert "Both have the thresholds that an operator has chosen" in found.why
     assert (
         read_own_spec(store, read_manifest(store, "digits", registered(central, "second").version)).thresholds == chosen
     )
@@ -99,9 +101,12 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
     make_live(central)
     worse = trained(central, models["untrained"], "second")
     assert (worse.is_good_enough, worse.live_version) == (False, 1)
-    assert "below the margin of 0.01" in worse.why
+    assert "for version 1: worse" in worse.why
     assert worse.live_metrics["accuracy"] > worse.metrics["accuracy"]
-    assert trained(central, models["untrained"], "third", margin=1.0).is_good_enough
+    lenient = trained(central, models["untrained"], "third", margin=1.0)
+    assert "within the margin of 1" in lenient.why
+    assert (lenient.needs_person, worse.needs_force, lenient.needs_force) == (True, True, False)
+    assert "clearly worse than" in lenient.why, "a margin does not excuse falling far behind the published result"
 
 
 @pytest.mark.parametrize(
@@ -115,8 +120,18 @@ def test_a_worse_one_than_the_live_version_is_not(central, models):
     ],
 )
 def test_an_error_may_rise_by_a_fraction_of_itself(metric, new, old, is_good_enough, why):
-    decision = decide_going_live(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
+    decision = decide_today(Scores(metric, {metric: new}, 1, {metric: old}), margin=0.01)
     assert (decision.is_good_enough, decision.why.partition(": ")[2]) == (is_good_enough, why)
+
+
+def test_only_a_version_that_passes_is_registered_with_a_yardstick(central, models):
+    first = trained(central, models["trained"])
+    registered(central)
+    make_live(central)
+    trained(central, models["untrained"], "second")
+    registered(central, "second")
+    passed, held = (read_live_terms(central.stores, read_manifest(central.stores.models, "digits", n)) for n in (1, 2))
+    assert (passed.earlier.metrics, held.earlier) == (first.metrics, None)
 
 
 def test_a_version_without_a_frozen_model_cannot_be_compared(central, models):
@@ -301,17 +316,18 @@ def test_examples_that_the_live_version_knows_do_not_count_and_too_many_leave_it
 @pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
     spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
-    measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
+    # It finds two of three objects, so its verdict does not hold it back.
+    measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((), *[(Detection(0, 0.9, 0, 0, 1, 1),)] * 2), 0.3)
     monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_, **__: measured)
     monkeypatch.setattr(
         "edgetrain.server.central.score_model._read_examples",
-        lambda *_: (None, {"y": np.float32([[[0, 0, 0, 1, 1, 0]]])}),
+        lambda *_: (None, {"y": np.float32([[[0, 0, 0, 1, 1, 0]]] * 3)}),
     )
     monkeypatch.setattr("edgetrain.server.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
     assert ("a constant box in every image has 0.6200" in found.why) != is_good_enough
-    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (1, "earlier", 1)
+    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (3, "earlier", 1)
 
 
 def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_ones(central, models):
@@ -328,7 +344,7 @@ def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_o
 @pytest.mark.parametrize(
     ("terms", "is_promoted", "words"),
     [
-        ({"live_version": 1}, True, "within the margin"),
+        ({"live_version": 1}, True, "no worse"),
         ({"live_version": 1, "has_stages": True}, False, "after the last stage"),
         ({"live_version": 1, "earlier": {"training": {"clients": 99}}}, False, "learned from 99 clients"),
         ({"live_version": 7}, False, "version 1 went live during the schedule's attempt"),
