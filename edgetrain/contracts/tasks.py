@@ -84,6 +84,8 @@ AVERAGE_BOXES: Final = "average_boxes"
 STOWED: Final = "edgetrain_"
 STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds", "non_negative")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
+#: The same for the fields of `dp_sgd` that are newer than it.
+STOWED_DP_SGD: Final = ("label_free_from",)
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
@@ -243,6 +245,10 @@ class TaskSpec(Contract):
                 if isinstance(defaults := document.get("run_defaults"), dict):
                     stowed = [name for name in STOWED_RUN_DEFAULTS if STOWED + name in preprocessing]
                     fields["run_defaults"] = defaults | {name: preprocessing.pop(STOWED + name) for name in stowed}
+                    if "dp_sgd" in stowed:
+                        later = [name for name in STOWED_DP_SGD if STOWED + name in preprocessing]
+                        unpacked = {name: preprocessing.pop(STOWED + name) for name in later}
+                        fields["run_defaults"]["dp_sgd"] = fields["run_defaults"]["dp_sgd"] | unpacked
                 return {**document, **fields, "preprocessing": preprocessing}
         return document
 
@@ -273,7 +279,9 @@ class TaskSpec(Contract):
             written.pop("kind", None)
         if self.reads_own_data:
             written.pop("y", None)
-        for fields, names in ((written, STOWED_FIELDS), (written.get("run_defaults", {}), STOWED_RUN_DEFAULTS)):
+        defaults = written.get("run_defaults", {})
+        dp_sgd = defaults.get("dp_sgd", {})
+        for fields, names in ((written, STOWED_FIELDS), (dp_sgd, STOWED_DP_SGD), (defaults, STOWED_RUN_DEFAULTS)):
             for name in names:
                 if value := fields.pop(name, None):
                     written["preprocessing"] = {**written.get("preprocessing", {}), STOWED + name: value}

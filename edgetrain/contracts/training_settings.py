@@ -132,6 +132,9 @@ class ClientSettings(OptimizerSettings):
     scaling: Scaling | None = optional(
         "With `example_privacy`: train on centred and scaled numbers. A task cannot set it (docs/privacy.md)."
     )
+    label_free_from: int | None = optional(
+        "With `example_privacy`: the first round whose clipping does not depend on labels. A task cannot set it.", ge=1
+    )
     strategy: ClientHalf | None = optional(
         "The client side of the run's strategy. A task cannot set it (docs/strategies.md)."
     )
@@ -298,6 +301,22 @@ class DpSgd(Contract):
     final: float = Field(
         default=0.5, ge=0, le=1, description="The server's learning rate falls by a cosine to this share of it."
     )
+    label_free_from: int | None = optional(
+        "From this round on, clipping does not depend on an example's label, which keeps probabilities true.", ge=1
+    )
+
+    @classmethod
+    def for_columns(cls, classes: int, *, is_linear: bool = False) -> Self:
+        """Return the defaults for a table with this number of classes, which is 0 for numbers.
+
+        Usual clipping learns faster, so it takes the first half of the rounds, unless there are only two classes.
+
+        Args:
+            classes: The number of classes.
+            is_linear: Whether the model has a single layer, whose weights have further to go.
+        """
+        rate = 0.12 if is_linear else 0.04
+        return cls(clip_norm=1.0, server_learning_rate=rate, final=0.1, label_free_from=1 if classes == 2 else 31)
 
     @classmethod
     def for_features(cls, *, has_numbers: bool) -> Self:
@@ -306,13 +325,19 @@ class DpSgd(Contract):
         Noise disturbs numbers more than classes, so they get shorter steps.
         """
         # `has_numbers` means a regression. Frozen features are the outputs of a pretrained network that is not trained.
-        if has_numbers:
-            return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.007, final=0.5)
-        return cls(rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=0.02, final=1.0)
+        rate, final = (0.007, 0.5) if has_numbers else (0.02, 1.0)
+        return cls(
+            rounds=50, scaling_rounds=5, clip_norm=1.0, server_learning_rate=rate, final=final, label_free_from=36
+        )
 
     def fill_privacy(self, given: ExamplePrivacySettings) -> ExamplePrivacySettings:
         """Return a run's privacy settings with these defaults in the fields that were not given."""
-        defaults = {"sampling_rate": 1.0, "clip_norm": self.clip_norm, "scaling_rounds": self.scaling_rounds or None}
+        defaults = {
+            "sampling_rate": 1.0,
+            "clip_norm": self.clip_norm,
+            "scaling_rounds": self.scaling_rounds or None,
+            "label_free_from": self.label_free_from,
+        }
         return given.model_copy(update=defaults | given.model_dump(exclude_unset=True, exclude_none=True))
 
     def make_client_settings(self) -> dict[str, Any]:

@@ -71,6 +71,7 @@ class Network:
     #: Factors of the usual weight decay, for local training and for `fedsgd`.
     decay: float = 1.0
     fedsgd_decay: float = 1.0
+    activation: str = "relu"
 
 
 #: The networks in the order of their `rows`. The measurements are in benchmarks/README.md#public-tables.
@@ -230,7 +231,7 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     if knows_rows:
         settings += _format_run_defaults(survey, network, has_fedsgd=has_fedsgd)
     else:
-        settings += format_private_defaults(_list_local_defaults(network), DpSgd())
+        settings += format_private_defaults(_list_local_defaults(network), DpSgd.for_columns(len(survey.classes)))
         names.append("DpSgd")
     if has_rare_classes(survey.counts) and not survey.columns.text_inputs:
         settings += RARE_TRAINING
@@ -251,7 +252,7 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     modules = ["Sequential", "layers"]
     preamble = []
     # `hidden` and `last` are the arguments of each `Dense` layer, as source.
-    hidden = [[str(width), 'activation="relu"'] for width in network.widths]
+    hidden = [[str(width), f'activation="{network.activation}"'] for width in network.widths]
     last = ["len(labels)" if survey.classes else "1"]
     if l1 or l2:
         modules.append("regularizers")
@@ -292,6 +293,9 @@ def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
     network = networks[0]
     if knows_rows and not _lacks_rare_rows(survey):
         network = [network for network in networks if network.rows <= survey.rows][-1]
+    if not knows_rows and survey.classes and not survey.columns.text_inputs:
+        # With bounded units, noise in the weights cannot make the model sure about an unusual row (ADR 96).
+        network = replace(network, activation="tanh")
     widths = [width for fewest, width in TEXT_WIDTHS.items() if fewest <= len(survey.classes)]
     if survey.columns.text_inputs and widths:
         # Among many classes, a word's gradient is small, and the usual epsilon would stifle it.

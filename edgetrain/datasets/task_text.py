@@ -89,9 +89,11 @@ def format_private_defaults(usual: Sequence[str], dp_sgd: DpSgd) -> str:
     # `clients_per_round` is not written, so the task gets the default of `DpSgd` for it.
     fields = dp_sgd.model_dump(exclude={"clients_per_round"})
     listed = "".join(f"    {line},\n" for line in usual)
+    arguments = "".join(f"        {name}={value!r},\n" for name, value in fields.items())
     return f"""run_defaults = RunDefaults(
 {listed}    # With --example-epsilon, or at sites with a privacy budget, a run gets these values in place of those above and of `client`.
-    dp_sgd=DpSgd({", ".join(f"{name}={value!r}" for name, value in fields.items())}),
+    dp_sgd=DpSgd(
+{arguments}    ),
 )
 """  # noqa: E501
 

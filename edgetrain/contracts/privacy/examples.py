@@ -78,6 +78,11 @@ class ExamplePrivacySettings(Contract):
         "By default the task's `dp_sgd` decides.",
         ge=0,
     )
+    label_free_from: int | None = optional(
+        "From this round on, clipping does not depend on an example's label, which keeps probabilities true. "
+        "By default the task's `dp_sgd` decides.",
+        ge=1,
+    )
 
     @model_validator(mode="after")
     def _is_whole(self) -> Self:

@@ -46,7 +46,8 @@ def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: Tas
         # The error's text begins with `epsilon` or `delta`, so the prefix makes the field's full name.
         raise InvalidRunInput(f"example_privacy.{error}; expected a larger one, or fewer steps") from error
     privacy = ExamplePrivacy(clip_norm=wanted.clip_norm, noise_multiplier=noise, sampling_rate=wanted.sampling_rate)
-    client = client.model_copy(update={"steps": steps, "example_privacy": privacy})
+    private = {"steps": steps, "example_privacy": privacy, "label_free_from": wanted.label_free_from}
+    client = client.model_copy(update=private)
     if (reason := find_dp_sgd_obstacle(spec, client)) is not None:
         raise InvalidRunInput(reason)
     return client

@@ -16,7 +16,7 @@ from typing import Final, Literal, Protocol
 
 import numpy as np
 
-from edgetrain.common.array_types import Array, Float32
+from edgetrain.common.array_types import Array, Float32, Float64
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
 from edgetrain.models.runtime.native.engine import NativeEngine
@@ -79,6 +79,17 @@ class Engine(Protocol):
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
         """Change the weights for a batch by DP-SGD. No example affects the gradient of another."""
+        ...
+
+    def measure_gradients(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> Float64:
+        """Return the norm of each example's gradient, as `private_step` finds it, for at least one example.
+
+        A step's batch may call this and `infer_each` whenever it is asked for a part.
+        """
+        ...
+
+    def infer_each(self, x: Array) -> Float32:
+        """Return the output with the engine's own weights. No example affects a bit of another's output."""
         ...
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:

@@ -25,12 +25,13 @@ import numpy as np
 from edgetrain.common.array_types import Array, Float32, Float64
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
+from edgetrain.federated.bounds import compute_norm
 from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.models.detection.centres import with_zero_padding
 from edgetrain.models.runtime import signatures
 from edgetrain.models.runtime.frozen_model import known_causes
 from edgetrain.models.runtime.interpreters import Interpreters, padded
-from edgetrain.models.runtime.private_steps import NoisyGradients
+from edgetrain.models.runtime.private_steps import CLIP_NORMS, NoisyGradients
 from edgetrain.models.runtime.steps import Batch, Part, Rule
 
 #: For each weight, the functions that return a view of it and of its gradient.
@@ -185,27 +186,49 @@ class LiteRTEngine:
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
         """Change the weights by DP-SGD. Each example gets a separate call, because its gradient is clipped."""
-        computed = self._each(batch.parts(1), lambda _: 1.0, draws)
+        # A part is fetched only after all gradients of the last one have been read, because it may measure gradients.
+        computed = (
+            example
+            for x, y in batch.parts(self._spec.program_batch)
+            for example in zip(self._each_example(x, y, draws), noisy.choose_clip_norms(len(x), y), strict=True)
+        )
 
-        def compute(_place: int, into: Sequence[Float64]) -> None:
-            # Write one example's gradients `into` the arrays. `noisy` asks for the examples in their order, so the next
-            # result of `_each` is this example's, and its last element has the views of the gradients.
-            for view, (_, gradient) in zip(into, next(computed)[-1], strict=True):
+        def compute(into: Sequence[Float64]) -> float:
+            pairs, clip_norm = next(computed)
+            for view, (_, gradient) in zip(into, pairs, strict=True):
                 view[...] = gradient()
+            return float(clip_norm)
 
         # `noisy.of` clips each example's gradient, and returns their mean with noise.
         self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
 
+    def measure_gradients(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> Float64:
+        """Return the norm of each example's gradient."""
+        computed = self._each_example(x, y, draws)
+        return np.array([compute_norm([gradient() for _, gradient in pairs]) for pairs in computed])
+
+    def infer_each(self, x: Array) -> Float32:
+        """Return the output for each example from a separate call, because its place in a batch may change a bit."""
+        return self._infer(self.copied_weights(), x, 1)
+
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """Return the network's output for any number of examples, which run in padded batches."""
+        return self._infer(weights, x, self._infer_batch)
+
+    def _infer(self, weights: Sequence[Float32], x: Array, at_once: int) -> Float32:
         arrays = {signatures.weight(i): array for i, array in enumerate(weights)}
         size = self._infer_batch
         answers = np.empty((len(x), *self._answer), np.float32)
-        begins = range(0, len(x), size)
-        arguments = ({signatures.X: padded(x[begin : begin + size], size), **arrays} for begin in begins)
+        begins = range(0, len(x), at_once)
+        arguments = ({signatures.X: padded(x[begin : begin + at_once], size), **arrays} for begin in begins)
         for begin, results in zip(begins, self._interpreters.map(signatures.INFER, arguments), strict=True):
-            answers[begin : begin + size] = results[signatures.LOGITS][: len(x) - begin]
+            answers[begin : begin + at_once] = results[signatures.LOGITS][: min(at_once, len(x) - begin)]
         return answers
+
+    def _each_example(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> Iterator[Pairs]:
+        """Yield the gradients of each example, which are valid until the next are asked for."""
+        labels = {name: values for name, values in y.items() if name != CLIP_NORMS}
+        return (pairs for *_, pairs in self._each(Batch.of(x, labels).parts(1), lambda _: 1.0, draws))
 
     def _each(
         self, parts: Iterable[Part], rate_of: Callable[[int], float], draws: np.random.Generator

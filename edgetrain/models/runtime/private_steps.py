@@ -5,24 +5,29 @@ With C the clip norm and s the noise multiplier,
 
     gradient = (sum of g_i / max(1, |g_i| / C) over the batch + N(0, s^2 C^2)) / (q n)
 
+An example may bring a higher clip norm C_i of its own (`label_free.py`). Its term is then g_i C / max(|g_i|, C_i),
+which is never longer.
+
 The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to.
 The batches and the keys of the noise come from the operating system, never from a run's seed, which others know.
 """
 
 import secrets
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Float32, Float64, Int64
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts import ExamplePrivacy, TensorSpec
 from edgetrain.models.runtime.aligned import aligned_zeros
 from edgetrain.models.runtime.native.noise import SecretNoise
 
-#: Computes the gradient of the example at this place of the batch, and writes each tensor into its view.
-ExampleGradient = Callable[[int, Sequence[Float64]], None]
+#: Computes the gradient of the batch's next example, writes each tensor into its view, and returns its clip norm.
+ExampleGradient = Callable[[Sequence[Float64]], float]
+#: The name under which a batch's labels may include each example's own clip norm.
+CLIP_NORMS: Final = "//clip_norms"
 
 #: The sum is counted in whole *units*, of which the clip norm has this many. The engine in C adds 64 examples in 32
 #: bits, which is safe because their sum is at most 2^30.
@@ -75,6 +80,10 @@ class NoisyGradients:
         self._noise = SecretNoise(privacy.noise_multiplier * UNITS)
         self._total = aligned_zeros((self._size,), np.int64)
 
+    def choose_clip_norms(self, count: int, y: Mapping[str, Array]) -> Float64:
+        """Return the clip norms of `count` examples with the labels `y`: their own, where these are higher."""
+        return np.fmax(y.get(CLIP_NORMS, 0.0), np.full(count, self.clip_norm))
+
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
         """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy.
 
@@ -83,9 +92,8 @@ class NoisyGradients:
         total = self.noise()
         for begin in range(0, batch_size, len(self._rows)):
             count = min(len(self._rows), batch_size - begin)
-            for place in range(count):
-                compute(begin + place, self._views[place])
-            total += _clipped_sum(self._rows[:count], self.clip_norm)
+            clip_norms = np.array([compute(views) for views in self._views[:count]])
+            total += _clipped_sum(self._rows[:count], clip_norms)
         return [part.astype(np.float32) for part in self._tensors(total.astype(np.float64) * (scale * self.unit))]
 
     def noise(self, threads: int = 1) -> Int64:
@@ -132,7 +140,7 @@ def compute_noisy_mean(
     return (mean / steps).astype(np.float32)
 
 
-def _clipped_sum(gradients: Float64, clip_norm: float) -> Int64:
+def _clipped_sum(gradients: Float64, clip_norm: float | Float64) -> Int64:
     """Return the sum of the clipped rows, which are overwritten. Rounding is towards zero, so it makes no row longer.
 
     A row that is not finite counts as zeros: an error would show that its example exists.

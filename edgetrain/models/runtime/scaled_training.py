@@ -75,7 +75,17 @@ def compute_scaled_change(
         # The global model takes raw examples. The weights `start` give the same answers for standardised ones.
         # `secret_draws` is an unpredictable generator, because known dropout masks would weaken the privacy.
         start = scaler.unfold(base)
-        outcome = program.train(start, x, y, settings, secret_draws(), deadline=deadline, clock=clock, scaler=scaler)
+        outcome = program.train(
+            start,
+            x,
+            y,
+            settings,
+            secret_draws(),
+            deadline=deadline,
+            clock=clock,
+            round_number=round_number,
+            scaler=scaler,
+        )
         return replace(outcome, weights=change | {name: outcome.weights[name] - start[name] for name in start})
     # A round that measures. `seen` is a function that returns the given rows as the trained layers get them: after any
     # frozen layers.

@@ -69,14 +69,18 @@ class Batch:
     size: int
     part: Callable[[slice], Part]
 
+    @classmethod
+    def of(cls, x: npt.NDArray[Any], y: Mapping[str, npt.NDArray[Any]]) -> "Batch":
+        """Return a batch of examples that are in memory."""
+        return cls(len(x), lambda which: (x[which], {name: values[which] for name, values in y.items()}))
+
     def parts(self, most: int) -> Iterator[Part]:
         """Yield all examples, at most `most` at a time."""
         return (self.part(slice(begin, begin + most)) for begin in range(0, self.size, most))
 
     def fetch(self) -> "Batch":
         """Return the batch with all its examples in memory."""
-        x, y = self.part(slice(0, self.size))
-        return Batch(self.size, lambda which: (x[which], {name: values[which] for name, values in y.items()}))
+        return Batch.of(*self.part(slice(0, self.size)))
 
     def convert(self, conversion: Callable[[Part], Part], at_once: int) -> "Batch":
         """Return a batch whose examples pass through `conversion` when they are asked for.

@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass
+from functools import partial
 from itertools import tee
 from pathlib import Path
 from typing import Any, Final
@@ -38,6 +39,7 @@ from edgetrain.models.detection.views import STRONG, Views
 from edgetrain.models.runtime import signatures
 from edgetrain.models.runtime.engines import Engine, EngineName, native_engine
 from edgetrain.models.runtime.features import Features, Seen, SharedCache
+from edgetrain.models.runtime.label_free import add_clip_norms, has_surprising_labels
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.litert_engine import LiteRTEngine
 from edgetrain.models.runtime.loading import check_signatures, classes_of, load
@@ -162,7 +164,7 @@ class TrainingProgram:
         optimizer: Optimizer | None = None,
         correction: Correction | None = None,
         clock: Callable[[], float] = time.time,
-        round_number: int = 1,  # noqa: ARG002
+        round_number: int = 1,
         scaler: Scaler | None = None,
     ) -> Outcome:
         """Train from `base` on shuffled batches of the examples.
@@ -181,7 +183,7 @@ class TrainingProgram:
             optimizer: the optimiser of an earlier training, to continue it. By default a new one is used.
             correction: a strategy's change to each step, such as a constant that is added to the gradient.
             clock: returns the time.
-            round_number: unused here. A trainer, which has the same method, reads it.
+            round_number: the round, which decides whether DP-SGD clips label-free.
             scaler: standardises each example, after the frozen layers.
 
         Raises:
@@ -202,6 +204,7 @@ class TrainingProgram:
             deadline=deadline,
             clock=clock,
             scaler=scaler,
+            is_label_free=settings.label_free_from is not None and round_number >= settings.label_free_from,
         )
 
     def train_on(
@@ -218,12 +221,13 @@ class TrainingProgram:
         deadline: float | None = None,
         clock: Callable[[], float] = time.time,
         scaler: Scaler | None = None,
+        is_label_free: bool = False,
     ) -> Outcome:
         """Train as `train` does, but on `planned` batches, each with its own learning rate.
 
         Of `settings`, only those that change a single step are used. To continue an earlier training, pass its
         `optimizer` (`optimizer_for`); otherwise a new one is used. `draws` generates random numbers for layers such as
-        Dropout, and chooses the views of images.
+        Dropout, and chooses the views of images. With `is_label_free`, DP-SGD clips as in `label_free.py`.
 
         Raises:
             DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
@@ -271,6 +275,8 @@ class TrainingProgram:
                     loss_sum = loss_sum + loss * len(rows)
                     examples = examples + len(rows)
                 else:
+                    if is_label_free:
+                        batch = self._add_clip_norms(batch, settings)
                     self._engine.private_step(batch, noisy_gradients, learning_rate, self._draws)
                 self._project()
         weights = dict(zip((tensor.name for tensor in self.spec.weights), self._engine.copied_weights(), strict=True))
@@ -429,7 +435,6 @@ class TrainingProgram:
 
     def _scale(self, batch: Batch, scaler: Scaler) -> Batch:
         """Return a batch with standardised examples."""
-        spec = self.spec
         name = self.spec.y[0].name
 
         def scale(part: Part) -> Part:
@@ -437,8 +442,18 @@ class TrainingProgram:
             x, labels = scaler.scale_examples(x, y[name])
             return x, {**y, name: labels}
 
-        calls = max(1, SCALED_AT_ONCE // (spec.seen.size * spec.program_batch))
-        return batch.convert(scale, calls * spec.program_batch)
+        return self._convert(batch, scale)
+
+    def _add_clip_norms(self, batch: Batch, settings: ClientSettings) -> Batch:
+        """Return a batch whose examples have label-free clip norms, if the task's kind of labels allows that."""
+        if not has_surprising_labels(self.spec, settings):
+            return batch
+        return self._convert(batch, partial(add_clip_norms, self._engine, self.spec, settings, self._draws))
+
+    def _convert(self, batch: Batch, conversion: Callable[[Part], Part]) -> Batch:
+        """Return a batch whose examples pass through `conversion`, in blocks of whole program batches."""
+        calls = max(1, SCALED_AT_ONCE // (self.spec.seen.size * self.spec.program_batch))
+        return batch.convert(conversion, calls * self.spec.program_batch)
 
     def _rule(
         self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction

@@ -59,16 +59,17 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
     if (problem := client.explain_ignored_setting()) is not None:
         raise InvalidRunInput(f"client.{problem}")
-    # `strategy` and `scaling` are set only below, by the run. A value here can have come only from the task.
+    # These three settings are set only by the run. A value here can have come only from the task.
     if client.strategy is not None:
         raise InvalidRunInput(
             f"task {spec.task!r} has a strategy in its client settings: remove it there, and give it to the run"
         )
-    if client.scaling is not None:
-        raise InvalidRunInput(
-            f"task {spec.task!r} has scaling in its client settings: "
-            "remove it there, and give its run_defaults a dp_sgd"
-        )
+    for name in ("scaling", "label_free_from"):
+        if getattr(client, name) is not None:
+            raise InvalidRunInput(
+                f"task {spec.task!r} has {name} in its client settings: "
+                "remove it there, and give its run_defaults a dp_sgd"
+            )
     if (scaling := plan_scaling(run_input, spec)) is not None:
         # Scaling and a client side both conflict with `shared_moments`, so a task's default gives way to them.
         client = client.model_copy(update={"scaling": scaling, "shared_moments": False})

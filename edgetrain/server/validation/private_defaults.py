@@ -37,7 +37,7 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
     if of_task is not None or not spec.is_solved:
         return of_task
     if TABLE_COLUMNS in spec.preprocessing:
-        return DpSgd()
+        return DpSgd.for_columns(0 if spec.kind == "regression" else len(spec.labels), is_linear=True)
     # Without a table, the layer gets the features of a frozen network. `has_numbers` means that its labels are numbers.
     return DpSgd.for_features(has_numbers=spec.kind == "regression")
 
@@ -125,6 +125,8 @@ def choose_dp_sgd(wanted: RunInput, spec: TaskSpec, *, is_linear: bool) -> tuple
         rate *= CONTINUED
     # The rate is rounded to three significant digits. 10 is the largest that a run's input allows.
     fitted = {"scaling_rounds": scaling_rounds, "server_learning_rate": min(float(f"{rate:.3g}"), 10)}
+    if dp_sgd.label_free_from is not None:  # the rounds before it keep their share of the run
+        fitted["label_free_from"] = 1 + (dp_sgd.label_free_from - 1) * rounds // dp_sgd.rounds
     return RunDefaults(rounds=dp_sgd.rounds, dp_sgd=dp_sgd.model_copy(update=fitted)), ()
 
 

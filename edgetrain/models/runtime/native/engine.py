@@ -19,7 +19,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Array, Float32
+from edgetrain.common.array_types import Array, Float32, Float64
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.models.runtime.aligned import aligned_zeros
@@ -183,27 +183,49 @@ class NativeEngine:
             raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
         self._make_copies()
         total = noisy.noise(self._about.threads)
-        # `private_add` does not get `_gradient_scale`, so the norm is divided by it instead. It scales each gradient so
-        # that the clip norm is `CLIPPED_UNITS` whole units, and adds it to `total`. `noisy.unit` converts that sum into
-        # the step's gradient.
-        clip_norm = noisy.clip_norm / self._gradient_scale
         for x, y in batch.parts(self._batch):
-            self._library.private_add(self._at, self._fill(x, y, draws), clip_norm, CLIPPED_UNITS, total.ctypes.data)
-            self._check_ids()
+            self._clip(x, y, draws, noisy.choose_clip_norms(len(x), y), total.ctypes.data)
         self._set_rate(learning_rate)
+        # `noisy.unit` converts the sum into the step's gradient.
         self._library.private_update(self._at, total.ctypes.data, noisy.unit)
+
+    def measure_gradients(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> Float64:
+        """Return the norm of each example's gradient."""
+        self._make_copies()
+        parts = Batch.of(x, y).parts(self._batch)
+        return np.concatenate([self._clip(*part, draws, np.zeros(len(part[0])), None) for part in parts])
+
+    def infer_each(self, x: Array) -> Float32:
+        """Return the output for each example. Only dense layers treat those of one pass separately, bit for bit."""
+        return self._infer(x, 1 if self._library.private_needs_copies(self._at) else self._room)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """Return the network's output for any number of examples. The engine's weights are overwritten."""
         self.set_weights(weights)
+        return self._infer(x, self._room)
+
+    def _infer(self, x: Array, at_once: int) -> Float32:
         answers = np.empty((len(x), *self._answer.shape[1:]), np.float32)
-        for begin in range(0, len(x), self._room):
-            part = x[begin : begin + self._room]
+        for begin in range(0, len(x), at_once):
+            part = x[begin : begin + at_once]
             self._copy(self._x[: len(part)], part)
             self._library.network_answer(self._at, len(part))
             answers[begin : begin + len(part)] = self._answer[: len(part)]
         self._check_ids()
         return answers
+
+    def _clip(
+        self, x: Array, y: Mapping[str, Array], draws: np.random.Generator, norms: Float64, total: int | None
+    ) -> Float64:
+        """Return for each example of a program batch the larger of its gradient's norm and its entry of `norms`.
+
+        If `total` is the address of a sum, each gradient is added to it, scaled so that this norm is `CLIPPED_UNITS`.
+        """
+        # C does not apply `_gradient_scale` here, so the norms are divided by it instead.
+        in_c = norms / self._gradient_scale
+        self._library.private_clip(self._at, self._fill(x, y, draws), in_c.ctypes.data, CLIPPED_UNITS, total)
+        self._check_ids()
+        return in_c * self._gradient_scale
 
     def _make_copies(self) -> None:
         """Give each thread a network for single examples, if DP-SGD needs them and they do not exist yet."""

@@ -84,7 +84,7 @@ class Library:
         self.network_update = function("network_update", None, pointer)
         self.network_had_unknown_id = function("network_had_unknown_id", small, pointer)
         self.private_needs_copies = function("private_needs_copies", small, pointer)
-        self.private_add = function("private_add", None, pointer, small, number, number, pointer)
+        self.private_clip = function("private_clip", None, pointer, small, pointer, number, pointer)
         self.private_update = function("private_update", None, pointer, pointer, number)
         self.draws_fill = function("draws_fill", None, pointer, pointer, whole, small)
         self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole, small)

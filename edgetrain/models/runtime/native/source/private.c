@@ -53,7 +53,7 @@ static long place_of(const Network *net, int weight) {
 }
 
 /* What the pieces need to know. `first` is the index of the first of their examples, and `count` their number. */
-typedef struct { double clip_norm, units; int64_t *total; long first, count; } Clipping;
+typedef struct { double *norms, units; int64_t *total; long first, count; } Clipping;
 
 #define EACH_NODE for (Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)
 /* Loop over the weights whose gradients a pass stores. */
@@ -77,15 +77,15 @@ static void clip(const Network *net, long row, const Network *original, long b, 
         sum += squares(f.d + row * node->size, node->size) *
                (squares(f.x + row * K, K) + (node->step.bias >= 0) + LEAST_SQUARE);
     }
-    const float scale = (float)fmin(c->units / fmax(sqrt(sum), c->clip_norm), MOST_SCALE);
-    EACH_NODE if (is_factored(net, node)) {
+    const float scale = (float)fmin(c->units / (c->norms[b] = fmax(sqrt(sum), c->norms[b])), MOST_SCALE);
+    EACH_NODE if (c->total && is_factored(net, node)) {
         const Factors f = factors_of(net, node), to = factors_of(original, original->nodes + (node - net->nodes));
         const long K = node->from[0]->size, N = node->size;
         for (long n = 0; n < N; n++) to.d[b * N + n] = isfinite(sum) ? f.d[row * N + n] * scale : 0;
         if (!isfinite(sum)) memset(to.x + b * K, 0, 4 * K);
         else if (net != original) memcpy(to.x + b * K, f.x + row * K, 4 * K);
     }
-    if (isfinite(sum)) EACH_STORED {
+    if (c->total && isfinite(sum)) EACH_STORED {
         const Weight w = net->about.weights[weight];
         int64_t *total = c->total + place_of(net, weight);
         int32_t *share = is_helper ? net->clipped + place_of(net, weight) : 0;
@@ -171,19 +171,19 @@ static void add_factors(const Pass *pass, Piece piece) {
     }
 }
 
-/* Return 1 if `private_add` needs a copy of the network for each thread. */
+/* Return 1 if `private_clip` needs a copy of the network for each thread. */
 int PUBLIC(private_needs_copies)(const Network *net) {
     EACH_STORED return 1;
     return 0;
 }
 
 /*
- * Add the gradients of the examples in the input to `total`, each scaled so that the norm `clip_norm`, or a higher one,
- * becomes `units`.
+ * Raise each of the `norms` to that of its example's gradient. Unless `total` is null, add the gradients to it, each
+ * scaled so that this norm becomes `units`.
  */
-void PUBLIC(private_add)(Network *net, int batch, double clip_norm, double units, int64_t *total) {
+void PUBLIC(private_clip)(Network *net, int batch, double *norms, double units, int64_t *total) {
     const unsigned before = flush_subnormals();
-    Clipping c = {clip_norm, units, total, 0, batch};
+    Clipping c = {norms, units, total, 0, batch};
     Pass pass = {.net = net, .more = &c};
     long numbers = 0;
     EACH_NODE numbers += node->size + (is_factored(net, node) ? node->from[0]->size : 0);
@@ -195,10 +195,10 @@ void PUBLIC(private_add)(Network *net, int batch, double clip_norm, double units
         c.count = least(AT_ONCE, batch - c.first);
         const int is_split = pieces_for(net, c.count, 4 * numbers) > 1;
         split(&pass, learn_and_clip, c.count, is_split ? c.count : 1);
-        if (is_split && net->about.threads > 1) split_weights(&pass, collect);
+        if (total && is_split && net->about.threads > 1) split_weights(&pass, collect);
     }
     c.count = batch;
-    EACH_NODE if (is_factored(net, node)) {
+    EACH_NODE if (total && is_factored(net, node)) {
         const long tiles = parts_of(node->from[0]->size, TALLEST);
         pass.node = node;
         split(&pass, add_factors, tiles,
