@@ -85,7 +85,7 @@ def predict_privately(rows: pd.DataFrame, tested: int, label: str, classes: list
                 "table", data=data, example_epsilon=EPSILON, seed=seed, processes=1, progress=False, baselines=False
             )
             predicted = result.predict(rows[:tested].drop(columns=label))
-            answers.append(np.asarray(predicted.probabilities if classes else predicted.values))
+            answers.append(predicted.values)
     return answers
 
 
