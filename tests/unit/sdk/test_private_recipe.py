@@ -1,6 +1,7 @@
 """Private runs of generated and of `Linear` tasks: what they learn, and what they spend by another accountant."""
 
 import re
+import secrets
 from collections import Counter
 from contextlib import chdir
 
@@ -121,7 +122,7 @@ def test_the_run_verifies_and_its_version_has_no_scaling(houses):
 
 def test_an_import_and_tasks_new_give_the_same_model_and_recipe(houses):
     def read_recipe(source):
-        return re.findall(r"label_scale = .*|dp_sgd=.*|layers\..*", source)
+        return re.findall(r"label_scale = .*|dp_sgd=[^)]*|layers\..*", source)
 
     generated = (houses[0] / "homes.py").read_text()
     assert read_recipe(generated) == read_recipe(source_from_bounds(DataOptions(**PUBLIC)))
@@ -218,6 +219,29 @@ def test_a_linear_task_learns_privately_from_features_far_from_zero(has_numbers,
     assert result.history[metric][-1] > 0.85
     assert result.run.rounds[-1].example_epsilon == pytest.approx(3, abs=0.02)
     assert result.baselines.pooled.metrics[metric] > 0.95
+
+
+def draw_patients(count: int, seed: int) -> tuple[pd.DataFrame, np.ndarray]:
+    """Return rows whose risk rises with age, whether or not they have a rare condition, and these risks."""
+    rng = np.random.default_rng(seed)
+    age = (50 + rng.gamma(2, 7, count)).clip(max=100).round()
+    risks = 1 / (1 + np.exp(9 - 0.11 * age))
+    death = np.where(rng.random(count) < risks, "yes", "no")
+    return pd.DataFrame({"age": age, "condition": np.int64(rng.random(count) < 0.03), "death": death}), risks
+
+
+def test_a_generated_classifier_gives_the_true_risks_of_the_young_the_old_and_a_rare_group(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(secrets, "token_bytes", np.random.default_rng(0).bytes)
+    draw_patients(7500, 0)[0].to_csv("rows.csv", index=False)
+    new, risks = draw_patients(5000, 1)
+    new[:300].to_csv("test.csv", index=False)
+    public = {"label_column": "death", "classes": ["no", "yes"], "bounds": {"age": (50, 100), "condition": (0, 1)}}
+    data = DataOptions(csv="rows.csv", public_test="test.csv", clients=CLIENTS, **public)
+    result = edgetrain.simulate("death", data=data, example_epsilon=8, **QUIET)
+    predicted = result.predict(new.drop(columns="death")).values[:, 1]
+    for group, tolerance in ((new["age"] < 60, 0.2), (new["age"] >= 80, 0.1), (new["condition"] == 1, 0.4)):
+        assert predicted[group].mean() == pytest.approx(risks[group].mean(), rel=tolerance)
 
 
 def test_advice_after_a_poor_private_run_says_that_another_spends_more(houses, monkeypatch):

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import ClientSettings, LabelScale, RunRecord, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, DpSgd, LabelScale, RunRecord, TaskSpec, TensorSpec
 from edgetrain.contracts.learners import Linear, RescaledLinear, Trees
 from edgetrain.contracts.tasks import INPUT_KIND, TABLE_COLUMNS
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
@@ -70,6 +70,33 @@ def test_each_given_setting_replaces_its_default_and_a_report_reproduces_the_run
     assert (again.input.model_dump(), again.client) == (wanted.model_dump(), client)
 
 
+def with_classes(count):
+    defaults = WITH_DP_SGD.model_copy(update={"dp_sgd": DpSgd.for_columns(count)})
+    return SPEC.model_copy(update={"run_defaults": defaults})
+
+
+@pytest.mark.parametrize(
+    ("spec", "given", "first"),
+    [
+        (with_classes(2), {}, 1),
+        (with_classes(3), {}, 31),
+        (with_classes(3), {"rounds": 10}, 6),
+        (with_classes(3), {"example_privacy": {"epsilon": 3, "label_free_from": 50}}, 50),
+        (LINEAR, {}, 36),
+        (LINEAR, {"rounds": 2}, 2),
+        (NETWORK, {}, None),
+        (SPEC, {"example_privacy": {"epsilon": 3, "label_free_from": 1}}, 1),
+    ],
+)
+def test_label_free_rounds_keep_their_share_of_a_run_and_need_clients_that_know_them(federation, spec, given, first):
+    put_program(federation.stores, "own", made=spec)
+    federation.start(**PRIVATE | given)
+    federation.select()
+    terms = make_round_terms(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record())
+    assert terms.settings.label_free_from == first
+    assert ("label_free_from" in list_required_features(terms)) == (first is not None)
+
+
 @pytest.mark.parametrize("given", [{}, {"privacy": {"epsilon": 8}}])
 def test_other_runs_do_not_get_it(federation, given):
     without = SPEC.model_copy(update={"run_defaults": WITH_DP_SGD.model_copy(update={"dp_sgd": None})})
@@ -130,6 +157,7 @@ def with_client(spec, **settings):
     [
         (with_client(NUMBERS, optimizer="adamw", optimizer_epsilon=8e10), {}, r"is 8e\+10.*would not move.*Delete"),
         (with_client(NUMBERS, learning_rate=1.5), {}, "labels are not standardised.*Nothing was spent.*rate 1.5"),
+        (with_client(SPEC, label_free_from=1), {}, "has label_free_from in its client settings: remove it there"),
         (add_learner(NUMBERS, Linear()), {}, "size of its labels is unknown: add `label_scale"),
         (LINEAR.model_copy(update={"preprocessing": RAW_COLUMNS}), {}, "columns in their own units"),
         (LINEAR, {"rounds": 1}, "rounds is 1: expected more than the 1 .* without --rounds it takes 50"),
@@ -165,10 +193,11 @@ def test_tasks_that_can_learn_start(federation, spec, given):
 
 
 def test_earlier_devices_find_no_new_field_in_the_task():
-    spec = make_table_spec()
+    spec = make_table_spec(run_defaults=with_classes(0).run_defaults)
     written = json.loads(spec.model_dump_json())
     assert TaskSpec.model_validate_json(json.dumps(written)) == spec
     assert written["preprocessing"].pop("edgetrain_label_scale") == {"mean": 2e6, "deviation": 1e6}
-    assert written["preprocessing"].pop("edgetrain_dp_sgd")["scaling_rounds"] == 3
+    assert written["preprocessing"].pop("edgetrain_label_free_from") == 31
+    assert written["preprocessing"].pop("edgetrain_dp_sgd").keys() == DpSgd().model_dump().keys()
     plain = make_table_spec(label_scale=None, run_defaults=WITH_DP_SGD.model_copy(update={"dp_sgd": None}))
     assert written == json.loads(plain.model_dump_json())
