@@ -304,6 +304,16 @@ export const TICKET = {
       }
      ]
     },
+    "label_free_from": {
+     "anyOf": [
+      {
+       "type": "integer"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
     "strategy": {
      "anyOf": [
       {

@@ -135,10 +135,11 @@ def test_no_clip_norm_of_an_example_makes_its_term_longer(engine, clip_norm):
     np.testing.assert_array_equal(add({**y, CLIP_NORMS: np.array([clip_norm])}), 0 * usual if clip_norm > 1 else usual)
 
 
-@pytest.mark.parametrize("name", ["vectors", "two-pooled-convolutions", "attentions", "penalised", "a single logit"])
+@pytest.mark.parametrize("name", ["vectors", "tiles of 3x3", "other normalisations", "cells", "weighted steps"])
 def test_examples_stay_separate_in_any_network_and_with_any_threads(name, library):
     case = reference.case(name)
     spec = case.spec
+    assert not spec.noise, "dropout would differ between the calls"
     x, y = reference.examples(name, 11, np.random.default_rng(1))
     engine = NativeEngine(library, spec)
     terms = [sum_gradients(engine, spec, case.weights, x[[row]], select(y, [row])) for row in range(len(x))]
