@@ -30,7 +30,9 @@ def add_clip_norms(
     """Return the examples with their `CLIP_NORMS` for the engine's current weights among their labels."""
     x, y = part
     name = spec.y[0].name
-    labels = _find_surprising_labels(spec, settings, engine.infer_each(x))
+    # The last axis has a label's classes, or else a single number.
+    answers = engine.infer_each(x).reshape(*y[name].shape, -1)
+    labels = _find_surprising_labels(spec, settings, answers)
     surprising: dict[str, Array] = {name: labels.reshape(y[name].shape).astype(y[name].dtype)}
     if SAMPLE_WEIGHT in y:
         # All examples get the heaviest class's weight, because their own would cancel out of their gradients.
