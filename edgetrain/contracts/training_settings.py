@@ -319,6 +319,11 @@ class DpSgd(Contract):
         return cls(clip_norm=1.0, server_learning_rate=rate, final=0.1, label_free_from=1 if classes == 2 else 31)
 
     @classmethod
+    def for_many_inputs(cls) -> Self:
+        """Return the defaults for free text or arrays, from which label-free rounds alone would learn too slowly."""
+        return cls(label_free_from=43)
+
+    @classmethod
     def for_features(cls, *, has_numbers: bool) -> Self:
         """Return the defaults for one layer on frozen features.
 

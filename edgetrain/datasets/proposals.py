@@ -231,7 +231,8 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     if knows_rows:
         settings += _format_run_defaults(survey, network, has_fedsgd=has_fedsgd)
     else:
-        settings += format_private_defaults(_list_local_defaults(network), DpSgd.for_columns(len(survey.classes)))
+        dp_sgd = DpSgd.for_many_inputs() if survey.columns.text_inputs else DpSgd.for_columns(len(survey.classes))
+        settings += format_private_defaults(_list_local_defaults(network), dp_sgd)
         names.append("DpSgd")
     if has_rare_classes(survey.counts) and not survey.columns.text_inputs:
         settings += RARE_TRAINING

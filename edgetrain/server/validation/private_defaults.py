@@ -36,6 +36,8 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
     of_task = None if spec.run_defaults is None else spec.run_defaults.dp_sgd
     if of_task is not None or not spec.is_solved:
         return of_task
+    if spec.text_inputs:
+        return DpSgd.for_many_inputs()
     if TABLE_COLUMNS in spec.preprocessing:
         return DpSgd.for_columns(0 if spec.kind == "regression" else len(spec.labels), is_linear=True)
     # Without a table, the layer gets the features of a frozen network. `has_numbers` means that its labels are numbers.
