@@ -57,7 +57,7 @@ DROPPED: Final = (
     *("bin/*", "*/__pycache__/*", "*.pyc", "*.pyi", "*/tests/*", "*/test/*", "*.a", "*.h", "*.pxd"),
     *("*.dist-info/RECORD", "*.dist-info/INSTALLER", "*.dist-info/REQUESTED", "*.dist-info/direct_url.json"),
     *("*.dist-info/sboms/*", "*.dist-info/entry_points.txt"),
-    *("numpy/distutils/*", "numpy/f2py/*", "numpy/_pyinstaller/*"),
+    *("numpy/distutils/*", "numpy/f2py/*", "numpy/polynomial/*", "numpy/_pyinstaller/*"),
     *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
     # Only NumPy's own tests load these. `_multiarray_tests` stays, because importing NumPy loads it.
     *("numpy/conftest.py", "numpy/_core/_simd.*", "numpy/_core/_umath_tests.*", "numpy/_core/_rational_tests.*"),
@@ -88,11 +88,11 @@ RUNTIME_PARTS: Final = (
     "pycocotools/*",
     "*.dist-info/*",
 )
-#: The privacy accounting, and the part of NumPy that SciPy loads and `dependencies` lacks.
+#: The privacy accounting, and the parts of NumPy that SciPy loads and `dependencies` lacks.
 ACCOUNTING_PARTS: Final = (
     *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "tree/*", "wrapt/*"),
     # The first pattern takes the metadata of all packages except NumPy, which `dependencies` has.
-    *("[!n]*.dist-info/*", "numpy/f2py/*"),
+    *("[!n]*.dist-info/*", "numpy/f2py/*", "numpy/polynomial/*"),
 )
 #: Layer -> the patterns of its files, if it does not have whole wheels. Each pattern has to match a file.
 PARTS: Final = {"runtime": RUNTIME_PARTS, "accounting": ACCOUNTING_PARTS}
