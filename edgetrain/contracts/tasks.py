@@ -244,11 +244,12 @@ class TaskSpec(Contract):
                 }
                 if isinstance(defaults := document.get("run_defaults"), dict):
                     stowed = [name for name in STOWED_RUN_DEFAULTS if STOWED + name in preprocessing]
-                    fields["run_defaults"] = defaults | {name: preprocessing.pop(STOWED + name) for name in stowed}
+                    defaults = defaults | {name: preprocessing.pop(STOWED + name) for name in stowed}
                     if "dp_sgd" in stowed:
                         later = [name for name in STOWED_DP_SGD if STOWED + name in preprocessing]
                         unpacked = {name: preprocessing.pop(STOWED + name) for name in later}
-                        fields["run_defaults"]["dp_sgd"] = fields["run_defaults"]["dp_sgd"] | unpacked
+                        defaults["dp_sgd"] = defaults["dp_sgd"] | unpacked
+                    fields["run_defaults"] = defaults
                 return {**document, **fields, "preprocessing": preprocessing}
         return document
 

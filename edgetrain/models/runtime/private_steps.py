@@ -82,7 +82,7 @@ class NoisyGradients:
 
     def choose_clip_norms(self, count: int, y: Mapping[str, Array]) -> Float64:
         """Return the clip norms of `count` examples with the labels `y`: their own, where these are higher."""
-        return np.fmax(y.get(CLIP_NORMS, 0.0), np.full(count, self.clip_norm))
+        return np.asarray(np.fmax(y.get(CLIP_NORMS, 0.0), np.full(count, self.clip_norm)))
 
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
         """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy.
