@@ -51,7 +51,7 @@ TABLES: Final = {
             "income": ("<=50K", ">50K"),
         },
     ),
-    "California housing, RMSE in dollars": Table(
+    "California housing, mean error in dollars": Table(
         "housing/housing.csv",
         {},
         "median_house_value",
@@ -79,11 +79,11 @@ def divided(table: Table, folder: Path, seed: int) -> tuple[pd.DataFrame, pd.Dat
 
 
 def score_of(table: Table, predicted: Any, aside: pd.DataFrame) -> float:
-    """Return the accuracy, or the RMSE."""
+    """Return the accuracy, or the mean absolute error."""
     true = aside[table.label].to_numpy()
-    if table.max_error is None:
-        return float(np.mean(true == np.ravel(predicted)))
-    return float(np.sqrt(np.mean((true - np.ravel(predicted)) ** 2)))
+    return float(
+        np.mean(true == np.ravel(predicted) if table.max_error is None else np.abs(true - np.ravel(predicted)))
+    )
 
 
 def linear_score(table: Table, rows: pd.DataFrame, aside: pd.DataFrame) -> float:
@@ -109,7 +109,7 @@ def own_scores(
             "private", data=data, seed=seed, clients_per_round=DRAWN, progress=False, baselines=False, **private
         )
         predicted = result.predict(aside.drop(columns=table.label))
-    published = result.run.rounds[-1].metrics["accuracy" if table.max_error is None else "root_mean_squared_error"]
+    published = result.run.rounds[-1].metrics["accuracy" if table.max_error is None else "mean_absolute_error"]
     return score_of(table, predicted.classes or predicted.values, aside), published
 
 
