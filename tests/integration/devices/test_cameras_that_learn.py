@@ -76,7 +76,7 @@ def generated_scenes() -> Case:
             name=f"private-{scene.id:04d}.jpg",
             boxes=[replace(box, label=0) for box in scene.boxes],
         )
-        for scene in GeneratedScenes(180, seed=4901, cameras=DEVICES)
+        for scene in GeneratedScenes(240, seed=4901, cameras=DEVICES)
     ]
     return Case("marks", MARKS, 48, ["digit"], scenes, {"rounds": 3, "epochs": 20, "learning_rate": 0.005}, 0.25)
 
