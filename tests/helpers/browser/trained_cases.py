@@ -69,7 +69,8 @@ def machines(name, folder):
     rows = pd.DataFrame({"Heat": rng.normal(70, 10, 300).round(1), "Line": rng.choice([*"ABC"], 300)})
     rows["Age"] = np.where(rng.random(300) < 0.2, np.nan, rng.integers(1, 20, 300))
     rows["Fails"] = np.where(rows["Heat"] + 9 * (rows["Line"] == "B") > 75, "yes", "no")
-    return of_table(name, folder, rows, "Fails", clients=3)
+    # An import would leave out a test row that equals a training row.
+    return of_table(name, folder, rows.drop_duplicates(), "Fails", clients=3)
 
 
 def penguins(name, folder):

@@ -1,11 +1,13 @@
 """A small trainer, its simulation, and graphs for its `export`."""
 
+import io
 from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
 import onnx
 from onnx import helper, numpy_helper
+from PIL import Image
 
 import edgetrain
 from edgetrain.common.reporter import Notes
@@ -99,12 +101,18 @@ def write_dogs(folder: Path, layout: str, missed: int) -> Path:
     `missed` of the latter have a second dog in a corner.
     """
     corner = thing(corners="<xmin>1</xmin><ymin>1</ymin><xmax>30</xmax><ymax>30</ymax>")
-    files: dict[str, str | None] = {"classes.txt": "cat\ndog\n"} if layout == "yolo" else {}
+    files: dict[str, str | bytes] = {"classes.txt": "cat\ndog\n"} if layout == "yolo" else {}
     for number in range(40):
         split = "test" if number < 10 else "train"
         has_two = number < missed
+        # Equal images would be copies, on which no model is tested.
+        blocks = np.random.default_rng([*layout.encode(), number]).integers(256, size=(8, 16, 3), dtype=np.uint8)
+        Image.fromarray(blocks).resize((400, 200)).save(image := io.BytesIO(), "JPEG")
         if layout == "yolo":
-            files |= {f"{split}/images/{number}.jpg": None, f"{split}/labels/{number}.txt": YOLO}
+            files |= {f"{split}/images/{number}.jpg": image.getvalue(), f"{split}/labels/{number}.txt": YOLO}
         else:
-            files |= {f"{split}/{number}.jpg": None, f"{split}/{number}.xml": voc(thing(), *[corner] * has_two)}
+            files |= {
+                f"{split}/{number}.jpg": image.getvalue(),
+                f"{split}/{number}.xml": voc(thing(), *[corner] * has_two),
+            }
     return write_files(folder, files)
