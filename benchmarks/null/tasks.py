@@ -42,7 +42,7 @@ def model():
 
 
 class Target(NamedTuple):
-    """What is learned: its declaration, its parts of `TRAINER` and `NETWORK`, and the score that chance gives."""
+    """A kind of label, with its declaration, its parts of `TRAINER` and `NETWORK`, and the score that chance gives."""
 
     declaration: str
     vote: str

@@ -1,4 +1,4 @@
-"""What the gate expects of a new version before it lets it go live (docs/adr/0086-one-tick-one-signal.md).
+"""The results that a new version has to reach before it goes live (docs/adr/0086-one-tick-one-signal.md).
 
 Comparing each version only with the live one would let a series of small losses add up. So a version that passes the
 gate gets a *yardstick*: the results that it and earlier versions have reached, and the data that they learned from.
@@ -68,7 +68,7 @@ class Yardstick(Contract):
 
 
 class ReleaseTerms(Contract):
-    """What a new version is judged by, apart from the live version's results on the same examples."""
+    """The earlier results with which the gate compares a new version. Those on today's examples are not here."""
 
     # None if the task has no live version yet.
     live_version: int | None = None

@@ -133,13 +133,13 @@ class _Column:
 
     @cached_property
     def is_panel(self) -> bool:
-        """Whether it has many values, each with about equally many rows."""
+        """Whether the column has many values, and each has about the same number of rows."""
         sizes = np.bincount(self.ranks)
         return bool(len(sizes) >= FEW and sizes.max() <= 2 * np.median(sizes))
 
     @cached_property
     def is_in_blocks(self) -> bool:
-        """Whether the rows of each value are consecutive."""
+        """Whether rows with the same value follow each other."""
         return bool(np.count_nonzero(np.diff(self.ranks)) <= self.ranks.max())
 
     def measure_distances(self, pairs: Array) -> Array:
