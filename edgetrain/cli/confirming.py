@@ -16,10 +16,6 @@ from edgetrain.errors import UsageError
 if TYPE_CHECKING:
     from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 
-#: The option `--yes` of `models rollout`.
-WorseOption = Annotated[
-    bool, typer.Option("--yes", help="Do not ask before replacing a better version, or one with another interface.")
-]
 #: The option `--yes` of the commands that start or schedule a training whose result may be promoted.
 InterfaceOption = Annotated[
     bool, typer.Option("--yes", help="Confirm a change of interface, if the result is promoted.")

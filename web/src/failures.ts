@@ -182,7 +182,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "worse-than-constant": ({ detail }) =>
     plain(`This version is worse than a constant answer${detail ? `: ${sentence(detail)}` : "."}`),
   "worse-than-live": ({ detail }) =>
-    plain(`This version is worse than the live one${detail ? `: ${sentence(detail)}` : "."}`),
+    plain(`This version is worse than the one in use${detail ? `: ${sentence(detail)}` : "."}`),
   "promotion-failed": ({ detail }) => plain(`The promotion failed${detail ? `: ${sentence(detail)}` : "."}`),
   "changed-meanwhile": ({ detail }) =>
     plain(

@@ -45,10 +45,10 @@ test("sends an operator's requests", async () => {
   const { api, requests } = fakeService(RUNNING, ROLLOUT);
   const models = new Models(api);
   await models.promote("a/b", 2, false);
-  await models.rollBack("objects", await models.rollOut("objects", 3, { percent: 10 }));
+  await models.rollBack("objects", await models.rollOut("objects", 3, { percent: 10 }, false));
   expect(requests).toEqual([
     'POST /models/a%2Fb/promotions {"version":2,"force":false}',
-    'POST /models/objects/rollout {"version":3,"percent":10}',
+    'POST /models/objects/rollout {"version":3,"percent":10,"force":false}',
     'POST /models/objects/rollback {"sequence":4}',
   ]);
 });

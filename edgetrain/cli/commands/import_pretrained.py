@@ -93,10 +93,12 @@ def import_pretrained(
 def _promote(deployment: "Deployment", document: "PretrainedDocument") -> str:
     """Deploy the version, and return the name of its endpoint."""
     try:
-        # Its published figures are not of this deployment's data, so they cannot speak against it.
-        return deployment.models.promote(document.task, document.version, force=True).endpoint
+        return deployment.models.promote(document.task, document.version).endpoint
     except NotDeployed as error:
         raise NotDeployed(f"version {document.version} is registered, but {error}") from error
+    except UsageError as error:
+        command = f"edgetrain models promote {document.task} --version {document.version} --force"
+        raise UsageError(f"{error}. It is registered. To promote it, run `{command}`") from error
 
 
 def _advise(document: "PretrainedDocument") -> None:

@@ -4,12 +4,13 @@
 (`--json`). *Counts* are the histograms of a model's answers that devices may share, by which stages are judged.
 """
 
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.confirming import WorseOption, confirm_worse
+from edgetrain.cli.confirming import confirm_worse
 from edgetrain.cli.numbers import parse_percent
 from edgetrain.cli.options import TaskArgument
 from edgetrain.common.text.printable import printable
@@ -55,7 +56,15 @@ def rollout(
             "--follow", help="Wait for the last stage, and exit with 1 after a halt. Ctrl-C ends only the waiting."
         ),
     ] = False,
-    yes: WorseOption = False,
+    force: Annotated[
+        bool,
+        typer.Option(
+            "--force", help="Also roll out a version that is worse than the devices', or than a constant box."
+        ),
+    ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", help="As --force, and do not ask before a change of interface.")
+    ] = False,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
@@ -66,8 +75,8 @@ def rollout(
     For a task with its own trainer, give its file, as for a promotion.
     Only devices with ONNX Runtime get its model.onnx.
 
-    In a terminal, a version that is worse than the one on the devices, or has another interface, needs a confirmation;
-    scripts get a warning.
+    A version that is worse than the one on the devices needs --force, or a confirmation in a terminal.
+    There, another interface needs a confirmation, too.
     """
     document = deployment.models.rollout(
         task,
@@ -77,7 +86,8 @@ def rollout(
         wait=wait,
         needs_counts=not without_counts,
         follow=follow,
-        confirm=None if yes else confirm_worse,
+        force=force or yes,
+        confirm=None if yes else partial(confirm_worse, is_forced=force),
     )
     _show(document, as_json=as_json)
     if document.state == "HALTED":

@@ -427,12 +427,16 @@ class Models:
         wait: str | timedelta | None = None,
         needs_counts: bool = True,
         follow: bool = False,
+        force: bool = False,
         confirm: "Callable[[Comparison], bool | None] | None" = None,
     ) -> "RolloutDocument":
         """Let all devices, or some of them, run a version.
 
         The roll-out halts if the version fails on too many devices. A trainer's version goes only to the devices that
         have ONNX Runtime.
+
+        A version that is worse than the one on the devices is refused with `UsageError`, as by `promote`, unless it is
+        live already.
 
         Args:
             task: The task's name or file. A trainer's version that was never promoted needs the file, as for `promote`.
@@ -444,11 +448,13 @@ class Models:
             needs_counts: Whether a stage passes only if the counts that its devices share look like those of the
                 others.
             follow: With `stages`: return only when the roll-out has ended. The result's `state` shows how it ended.
+            force: Roll it out even if it is worse than the version on the devices, or than a constant box.
             confirm: Called first with the comparison, if the version that it replaces is better or has another
-                interface. It may raise an error to keep that version.
+                interface. It may raise an error to keep that version, or return True to let a worse one replace it.
         """
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
+        from edgetrain.server.comparison.rollout_choice import decide_rollout
         from edgetrain.server.state.rejections import add_still_served
 
         plan = parse_stage_plan(stages, wait, needs_counts=needs_counts)
@@ -469,7 +475,9 @@ class Models:
         # that it replaces, and that of an unfinished roll-out. The second is compared only for the notes and `confirm`.
         replaced = None if rollouts.has_begun(manifest, plan) else rollouts.find_replaced(manifest)
         comparison = self._compare(manifest, replaced)
-        _ask(confirm, comparison)
+        is_forced = _ask(confirm, comparison) or force
+        current = rollouts.devices.rollout(manifest.task)
+        _require_passing(manifest, decide_rollout(rollouts.models, current, manifest, comparison, force=is_forced))
         _ask(confirm, self._compare(manifest, rollouts.find_on_trial(manifest)))
         begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
         if not follow:

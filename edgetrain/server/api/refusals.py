@@ -98,7 +98,7 @@ CODES: Final[dict[str, Meaning]] = {
     "not_a_detector": Meaning(
         CONFLICT, "The task is not a detector, or the version has no model that could be run there."
     ),
-    "worse_than_live": Meaning(CONFLICT, "The version is worse than the live one, and `force` is not set."),
+    "worse_than_live": Meaning(CONFLICT, "The version is worse than the one in use, and `force` is not set."),
     "worse_than_constant": Meaning(CONFLICT, "The detector does not beat a constant box, and `force` is not set."),
     "promotion_not_found": Meaning(NOT_FOUND, "The task has no promotion with this id."),
     "version_damaged": Meaning(CONFLICT, "A file of the version, or its signature, does not match its manifest."),

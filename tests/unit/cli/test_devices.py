@@ -489,9 +489,16 @@ def test_a_suspended_client_is_listed_and_restored(edgetrain_, cloud, federation
 
 @pytest.mark.parametrize(
     ("is_terminal", "answer", "options", "in_use"),
-    [(True, False, (), 1), (True, True, (), 2), (True, None, ("--yes",), 2), (False, None, (), 2)],
+    [
+        (True, False, (), 1),
+        (True, True, (), 2),
+        (True, None, ("--yes",), 2),
+        (True, None, ("--force",), 2),
+        (False, None, (), 1),
+        (False, None, ("--force",), 2),
+    ],
 )
-def test_a_worse_version_needs_a_confirmation_in_a_terminal_and_a_script_gets_a_warning(
+def test_a_worse_version_needs_a_confirmation_in_a_terminal_and_force_in_a_script(
     edgetrain_, cloud, monkeypatch, is_terminal, answer, options, in_use
 ):
     for version, ap50 in ((1, 0.9), (2, 0.7)):

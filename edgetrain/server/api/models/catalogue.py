@@ -26,6 +26,7 @@ from edgetrain.models.inference.interfaces import read_served_interface
 from edgetrain.models.inference.versions import add_attached_onnx, check_usable, read_attached_onnx
 from edgetrain.server.api.http import WHOLE, shown
 from edgetrain.server.api.ports import VersionStore
+from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.deleted_versions import refuse_deleted_version, select_manifests
 from edgetrain.server.state.lapses import apply_lapse
@@ -239,6 +240,16 @@ def checked_version(text: str) -> int:
             f"the version is {shown(text)}: expected a whole number of 1 or more", code="version_invalid"
         )
     return int(text)
+
+
+def require_passing(version: int, decision: Decision) -> None:
+    """Raise `RequestRefused` unless the gate lets a version go live."""
+    if decision.is_good_enough:
+        return
+    message = f"version {version} is not deployed without force: {decision.why}"
+    if "worse" in decision.reasons:
+        raise RequestRefused(message, code="worse_than_live")
+    raise RequestRefused(message, code="worse_than_constant")
 
 
 def _no_task(task: str) -> RequestRefused:

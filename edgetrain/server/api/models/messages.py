@@ -118,6 +118,11 @@ class RolloutRequest(Contract):
     at_least_one: bool = Field(
         default=False, strict=True, description="Raise `percent` if it selects no device. Stages always do that."
     )
+    force: bool = Field(
+        default=False,
+        strict=True,
+        description="Also roll out a version that is worse than the one on the devices, or than a constant box.",
+    )
 
     @model_validator(mode="after")
     def _refuse_both(self) -> Self:

@@ -12,8 +12,9 @@ the published versions, and `fresh` makes a response that must not be cached.
 from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
-from edgetrain.server.api.models.catalogue import Catalogue, checked_task
+from edgetrain.server.api.models.catalogue import Catalogue, checked_task, require_passing
 from edgetrain.server.api.models.messages import RollbackRequest, RolloutRequest
+from edgetrain.server.comparison.rollout_choice import decide_rollout
 from edgetrain.server.state.fleet.rollouts import Rollouts
 
 
@@ -22,14 +23,19 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
 
     Raises:
         RequestRefused: the caller is not an operator, the API may not sign, or the version is missing,
-            unfit or damaged.
+            unfit, damaged, or worse than the one in use.
     """
     allowed = _allowed(rollouts, request)
     wanted = read_body(request, RolloutRequest)
     manifest = catalogue.manifest(request.path["task"], wanted.version)
     catalogue.refuse_deleted(manifest.task, manifest.version)
+    comparison = allowed.compare_published(manifest, wanted.stages)
+    current = allowed.devices.rollout(manifest.task)
+    require_passing(wanted.version, decide_rollout(allowed.models, current, manifest, comparison, force=wanted.force))
     try:
-        return fresh(allowed.roll_out(manifest, wanted.percent, plan=wanted.stages, at_least_one=wanted.at_least_one))
+        return fresh(
+            allowed.roll_out(manifest, wanted.percent, comparison, plan=wanted.stages, at_least_one=wanted.at_least_one)
+        )
     except ModelNotFound as error:
         # Despite its name, this is the code for any version that devices cannot run.
         raise RequestRefused(str(error), code="not_a_detector") from error

@@ -19,7 +19,7 @@ from edgetrain.ids import is_id
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body, shown
-from edgetrain.server.api.models.catalogue import Catalogue, checked_task
+from edgetrain.server.api.models.catalogue import Catalogue, checked_task, require_passing
 from edgetrain.server.api.models.messages import PromotionEntry, PromotionRequest
 from edgetrain.server.comparison.gate import decide_choice
 from edgetrain.server.state.central.endpoints import no_endpoint
@@ -59,11 +59,7 @@ def start_promotion(
     if live is not None and live != wanted.version:
         comparison = catalogue.compare(manifest, catalogue.manifest(task, live))
     decision = decide_choice(manifest.metrics, comparison, previous_version=read_previous(task), force=wanted.force)
-    if not decision.is_good_enough:
-        message = f"version {wanted.version} is not deployed without force: {decision.why}"
-        if "worse" in decision.reasons:
-            raise RequestRefused(message, code="worse_than_live")
-        raise RequestRefused(message, code="worse_than_constant")
+    require_passing(wanted.version, decision)
     promotion = VersionPromotion(
         id=fresh_run_id(task, now()),
         task=task,

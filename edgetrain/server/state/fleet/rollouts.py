@@ -83,6 +83,11 @@ class Rollouts:
             return False
         return (current.ordered.version, current.stages.plan) == (manifest.version, plan)
 
+    def compare_published(self, manifest: Manifest, plan: StagePlan | None) -> Comparison | None:
+        """Return how a version's published metrics compare with those of the version that it would replace, if any."""
+        replaced = None if self.has_begun(manifest, plan) else self.find_replaced(manifest)
+        return None if replaced is None else read_comparison(self.models.get, manifest, replaced)
+
     def roll_out(
         self,
         manifest: Manifest,
@@ -116,8 +121,7 @@ class Rollouts:
         if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
             raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
         self._sign_manifest(manifest.task, manifest.version)
-        if comparison is None and not self.has_begun(manifest, plan) and (replaced := self.find_replaced(manifest)):
-            comparison = read_comparison(self.models.get, manifest, replaced)
+        comparison = comparison or self.compare_published(manifest, plan)
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, self.models.get))
         # Devices that run an unfinished roll-out's version may meet other inputs or classes in the new one, so the
         # warning names those differences, too.

@@ -245,11 +245,15 @@ def test_a_roll_out_does_not_count_sites_as_devices(console: Console) -> None:
     assert console.ask("POST", "/models/objects/rollout", {"version": 1, "percent": 100}).json["chosen"] == 1
 
 
-def test_a_worse_version_goes_live_with_a_warning_and_is_listed_beside_the_one_in_use(console: Console) -> None:
+def test_a_worse_version_is_rolled_out_only_by_force_and_is_listed_beside_the_one_in_use(console: Console) -> None:
     key = keys.model_file("objects", 2, keys.MANIFEST_FILE)
     manifest = json.loads(console.cloud.versions.get(key)) | {"metrics": {"accuracy": 0.125}}
     console.cloud.versions.put(key, json.dumps(manifest).encode())
     assert "warning" not in console.ask("POST", "/models/objects/rollout", {"version": 1}).json
+    assert console.ask("POST", "/models/objects/rollout", {"version": 2}).error == "worse_than_live"
+    assert entry(console)["rollout"]["version"] == 1
+    assert console.ask("POST", "/models/objects/rollout", {"version": 2, "percent": 10, "force": True}).json["percent"]
+    # More devices need no second decision.
     done = console.ask("POST", "/models/objects/rollout", {"version": 2}).json
     assert "worse than version 1: its accuracy is 12.5 %, compared with 50.0 %" in done["warning"]
     catalogue = Catalogue(console.cloud.versions)

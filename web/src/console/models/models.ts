@@ -8,6 +8,7 @@ import * as responses from "../responses";
 
 /** Seconds between two requests for a promotion's status. */
 const SECONDS = 2;
+const NEEDS_FORCE = { worse_than_constant: "worse-than-constant", worse_than_live: "worse-than-live" } as const;
 
 export type Rollout = responses.RolloutDocument;
 export type Model = responses.ModelEntry;
@@ -90,13 +91,12 @@ export class Models {
 
   /** Begin to serve a version on its endpoint. `force` allows one that is worse than the live one or a constant. */
   promote(task: string, version: number, force: boolean): Promise<Promotion> {
-    const kinds = { worse_than_constant: "worse-than-constant", worse_than_live: "worse-than-live" } as const;
     return request(
       this.api,
       path`/models/${task}/promotions`,
       responses.PromotionEntry,
       postRequest({ version, force }),
-      kinds,
+      NEEDS_FORCE,
     );
   }
 
@@ -123,12 +123,13 @@ export class Models {
     }
   }
 
-  rollOut(task: string, version: number, extent: Extent): Promise<Rollout> {
+  rollOut(task: string, version: number, extent: Extent, force: boolean): Promise<Rollout> {
     return request(
       this.api,
       path`/models/${task}/rollout`,
       responses.RolloutDocument,
-      postRequest({ version, ...extent }),
+      postRequest({ version, ...extent, force }),
+      NEEDS_FORCE,
     );
   }
 

@@ -59,18 +59,10 @@ export async function askPromotion(
   const shown = await fetchModel(models, task);
   const served = shown.endpoint?.version ?? null;
   const comparison = await models.compare(task, version, served);
-  const force = make("input");
-  const forcing = tick("Promote it anyway", force);
-  forcing.hidden = true;
+  const forcing = createForcing("Promote it anyway", comparison);
   const work = async () => {
     await checkEndpointIsAsShown(models, shown);
-    // The dialog is not sent for a worse version until the box of `confirmWorse` is ticked.
-    const isForced = force.checked || comparison?.is_worse === true;
-    return models.promote(task, version, isForced).catch((error: unknown) => {
-      const { kind } = failureOf(error);
-      forcing.hidden &&= kind !== "worse-than-constant" && kind !== "worse-than-live";
-      throw error;
-    });
+    return forcing.send((force) => models.promote(task, version, force));
   };
   const back =
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
@@ -79,7 +71,7 @@ export async function askPromotion(
     adviseComparing(comparison),
     make("p", {}, `The endpoint checks that version ${version} runs, and then answers all requests with it.${back}`),
     ...(audience ? [make("p", {}, audience)] : []),
-    forcing,
+    forcing.box,
     ...confirmChange(comparison?.interface_change),
     confirmWorse(comparison),
   ];
@@ -106,6 +98,7 @@ export async function askRollout(
     version,
     isPartial && rollout.version !== version ? rollout.version : null,
   );
+  const forcing = createForcing("Roll it out anyway", comparison);
   const content = [
     ...beforeGoingLive(verdict, comparison),
     adviseComparing(comparison),
@@ -115,13 +108,14 @@ export async function askRollout(
     hint(
       "Each device checks that the version runs before it uses it. The roll-out halts by itself if it fails on too many.",
     ),
+    forcing.box,
     ...confirmChange(comparison?.interface_change),
     ...confirmChange(onTrial?.interface_change),
     confirmWorse(comparison),
   ];
   const work = async () => {
     await checkRolloutIsAsShown(models, shown);
-    return models.rollOut(task, version, extent.read());
+    return forcing.send((force) => models.rollOut(task, version, extent.read(), force));
   };
   return ask({ title: `Roll out version ${version} of ${task}?`, content, action: "Roll out", work }, signal);
 }
@@ -169,6 +163,21 @@ function replacedOnDevices(rollout: Rollout | null, version: number): number | n
 
 function adviseComparing(comparison: Comparison | null): HTMLElement | false {
   return comparison?.is_same_data === false && hint("The version's button Compare measures both on the same examples.");
+}
+
+/** Create the box that forces a change. It appears once the API has refused the change without force. */
+function createForcing(label: string, comparison: Comparison | null) {
+  const force = make("input");
+  const box = tick(label, force);
+  box.hidden = true;
+  // The dialog is not sent for a worse version until the box of `confirmWorse` is ticked.
+  const send = <Result>(change: (force: boolean) => Promise<Result>): Promise<Result> =>
+    change(force.checked || comparison?.is_worse === true).catch((error: unknown) => {
+      const { kind } = failureOf(error);
+      box.hidden &&= kind !== "worse-than-constant" && kind !== "worse-than-live";
+      throw error;
+    });
+  return { box, send };
 }
 
 /** Create the box that an operator has to tick before a version replaces a better one. */
