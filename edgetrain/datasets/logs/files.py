@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.client_files import hash_file
@@ -18,6 +18,9 @@ from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.stacking import set_column
 from edgetrain.inputs.tables.table import Table
+
+#: Several surveys read all logs of a new task, so the first logs stay in memory up to this many cells.
+MAX_KEPT_CELLS: Final = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -68,6 +71,7 @@ class Logs(Tables):
         self._logs = () if isinstance(given, Mapping) else given
         self._remarks = remarks
         self._last_log: Log | None = None
+        self._kept: dict[str, tuple[Reading, Table]] = {}
         self.sensors = sensors
         self.label_reason = label_reason
         #: For a new task: the columns that name the series of a long table, and a client's mean number of them.
@@ -112,10 +116,16 @@ class Logs(Tables):
         """Yield each log with its client: first those in DataFrames, and then those in files."""
         for client, table in super()._read_all(reading, remarks):
             yield client, self.sensors.spread_rows(table)
+        cells = 0
         for log in self._logs:
             self._last_log = log
-            table = read_log(log.files, reading, self.sensors)
-            table = replace(table, name=log.name or table.name)
+            kept_reading, table = self._kept.get(log.key, (None, None))
+            if table is None or kept_reading != reading:
+                table = read_log(log.files, reading, self.sensors)
+            if (cells := cells + len(table) * len(table.names)) <= MAX_KEPT_CELLS:
+                self._kept.setdefault(log.key, (reading, table))
+            # Callers add notes, which must not reach the kept table.
+            table = replace(table, name=log.name or table.name, notes=[*table.notes])
             if log.label is not None and (column := self.options.label_column):
                 if table.find(column) is not None:
                     remarks.name(f"Skipped the column {column}, because the whole log has one class", table.name)

@@ -54,7 +54,7 @@ from edgetrain.inputs.tables.clocks import UNIX_TIMES
 from edgetrain.inputs.tables.dates import day_orders
 from edgetrain.inputs.tables.table import Table
 
-#: The rows of a log in which its fastest sensor is searched.
+#: This many rows, drawn from a whole log, show its fastest sensor.
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
 MAX_MEASURED_ROWS: Final = 2_000_000
@@ -403,10 +403,11 @@ def _split_table(logs: Logs, table: Table, min_rows: int) -> Iterator[Table]:
 
 def _select_readings(log: Table, taken: Collection[str]) -> Table:
     """Return the rows of the fastest sensor, if each of several writes rows of its own; otherwise all rows."""
-    top = log.rows(slice(MAX_SEARCHED_ROWS))
+    drawn = np.random.default_rng(0).choice(len(log), min(len(log), MAX_SEARCHED_ROWS), replace=False)
+    sample = log.rows(np.sort(drawn))
     others = {*map(log.find, taken), *list_named_clocks(log, ())}
-    # For each column that may be a channel, the share of the first rows in which it has a number.
-    shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
+    # For each column that may be a channel, the share of these rows in which it has a number.
+    shares = {at: np.isfinite(sample.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
     # If a column has numbers in nearly all rows, the sensors share their rows. Otherwise the fullest column is the
     # fastest sensor's.
     if not 0 < max(shares.values(), default=0) < REGULAR:

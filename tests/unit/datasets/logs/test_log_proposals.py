@@ -41,6 +41,17 @@ def test_sensors_with_rows_and_clocks_of_their_own_get_the_fastest_rate_and_no_c
     assert settings == Windows(channels=("a", "T"), rate=50, length=50, hop=10, time_unit="ms")
 
 
+def test_the_fastest_sensor_is_found_behind_all_rows_of_a_slow_one(propose):
+    def make_rows(column, count, step):
+        rows = np.arange(count)
+        labels = np.where(rows < count / 2, "sit", "walk")
+        return pd.DataFrame({"time": rows * step, column: np.sin(rows / 9), "label": labels})
+
+    log = pd.concat([make_rows("T", 11_000, 40), make_rows("a", 22_000, 20)])
+    assert read_settings(propose(log, window="1s")).rate == 50
+    assert read_settings(propose(log[::-1].sort_values("time"), window="1s")).rate == 50
+
+
 def test_neither_a_temperature_nor_a_counter_is_taken_for_the_clock(propose):
     with pytest.raises(UsageError, match="--time-column with its name, or --rate"):
         propose(LOG.assign(time=ROWS), window="1s")
