@@ -3,13 +3,14 @@
 The sources are the first of these that the data have: ids (`ids.py`), clients that each have one label, or stretches of
 ordered rows that resemble their neighbours. The last stretches are tested, unless these would lack a class.
 
-All clients of a data set get the same kind of source, which the first ones decide. With `is_apart`, each decides alone.
+Clients are examined in *batches*. If the first batch has sources, all clients get that kind. Otherwise each later batch
+decides for itself, so that no source is on both sides. With `is_apart`, each client decides alone.
 """
 
 from collections import Counter, deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import chain, compress
+from itertools import compress
 from typing import Any, Final, Literal
 
 import numpy as np
@@ -30,7 +31,7 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import Mask, hash_rows
 
-#: The first clients decide: this many, or fewer if their inputs have this many bytes.
+#: A batch has this many clients, or fewer if their inputs have this many bytes.
 MAX_CLIENTS: Final = 100
 MAX_BYTES: Final = 2**25
 #: The data are ordered if more than this share of the examples belong to clients whose rows are.
@@ -129,23 +130,25 @@ class RowSources:
     def mark(self, clients: Iterable[ClientRows]) -> Iterator[ClientRows]:
         """Yield each client's rows with their `sources`. Those that have some already keep them as their ids."""
         rest = iter(clients)
-        first = deque[ClientRows]()
-        size = 0
-        while size < MAX_BYTES and len(first) < MAX_CLIENTS and (rows := next(rest, None)) is not None:
-            first.append(rows)
-            size += rows.examples[0].nbytes
         is_apart = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_apart
-        common = None if is_apart else self._decide(first, max(len(first), self._hold_out.clients))
-        plans = {rows.client: common or self._decide([rows], 1) for rows in first}
-        has_keys = any(plan.kind != "rows" for plan in plans.values())
-        for rows in chain((first.popleft() for _ in range(len(first))), rest):
-            plan = common or plans.get(rows.client) or self._decide([rows], 1)
-            marked = self._apply(plan, rows)
-            if marked.sources is not None:
-                self._kinds[plan.kind] += len(marked.sources)
-                # With counts, NumPy sorts the keys, which is ten times as fast as its hashing.
-                self._keys.append(np.unique(marked.sources, return_counts=True)[0])
-            yield replace(marked, has_keys=has_keys)
+        common = None
+        has_keys = None
+        while batch := _take_batch(rest):
+            count = max(len(batch), self._hold_out.clients)
+            if is_apart:
+                plans = [self._decide([rows], 1) for rows in batch]
+            else:
+                plans = [common or self._decide(batch, count)] * len(batch)
+            if has_keys is None:
+                has_keys = any(plan.kind != "rows" for plan in plans)
+                common = plans[0] if has_keys else None
+            for plan in plans:
+                marked = self._apply(plan, batch.popleft())
+                if marked.sources is not None:
+                    self._kinds[plan.kind] += len(marked.sources)
+                    # With counts, NumPy sorts the keys, which is ten times as fast as its hashing.
+                    self._keys.append(np.unique(marked.sources, return_counts=True)[0])
+                yield replace(marked, has_keys=has_keys)
 
     @property
     def has_ids(self) -> bool:
@@ -178,7 +181,7 @@ class RowSources:
         return [note_sources(f"{what}: {count:,} sources", called, option("sources", NO_SOURCES))]
 
     def _decide(self, clients: Sequence[ClientRows], count: int) -> _Plan:
-        """Return the plan for `count` clients, of which these are the first."""
+        """Return the plan for `count` clients, of which these are some."""
         hold_out = self._hold_out
         ids = next((rows.sources for rows in clients if rows.sources is not None), None)
         if ids is not None and (self.is_certain or _are_enough(ids)):
@@ -265,6 +268,15 @@ def find_test_sources(x: Array, y: Array, sources: str | None) -> Sources | None
     """Return the stretches of a test set that the user has given, if it is ordered. `sources` is the user's option."""
     (rows,) = RowSources(HoldOut(0, sources=sources)).mark([ClientRows("", "", (x, y, None))])
     return rows.sources
+
+
+def _take_batch(clients: Iterator[ClientRows]) -> deque[ClientRows]:
+    batch = deque[ClientRows]()
+    size = 0
+    while size < MAX_BYTES and len(batch) < MAX_CLIENTS and (rows := next(clients, None)) is not None:
+        batch.append(rows)
+        size += rows.examples[0].nbytes
+    return batch
 
 
 def _find_timeline(rows: ClientRows) -> Timeline:

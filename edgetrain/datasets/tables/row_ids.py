@@ -7,7 +7,6 @@ The column of ids is the one that the user names, or else the one that the task 
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import chain
 from typing import Final
 
 import numpy as np
@@ -25,7 +24,7 @@ from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task, columns_of
 
-#: The first tables decide, until they have this many cells. An id may be once in each, so there are at least two.
+#: Tables are searched in batches of this many cells. An id may be once in each, so there are at least two.
 MAX_CELLS: Final = 2_000_000
 MIN_TABLES: Final = 2
 
@@ -87,24 +86,31 @@ class TableIds:
         return self._recorded if self._recorded and encoded.table.find(self._recorded) is not None else None
 
     def _find_column(self, tables: Iterator[_Read]) -> Iterator[_Read]:
-        """Read the first tables to find the column, and return all tables."""
+        """Yield all tables, and search each batch of them beforehand, until one has the column."""
+        while self._column is None and (batch := self._search_batch(tables)):
+            while batch:
+                yield batch.popleft()
+        yield from tables
+
+    def _search_batch(self, tables: Iterator[_Read]) -> deque[_Read]:
+        """Read the next tables, look for the column in them, and return them."""
         finder = IdFinder()
-        first = deque[_Read]()
+        batch = deque[_Read]()
         cells = 0
         for encoded, rows in tables:
-            first.append((encoded, rows))
+            batch.append((encoded, rows))
             self._column = self._find_recorded(encoded)
-            if self._column is not None or not first[0][0].unused:
+            if self._column is not None or not batch[0][0].unused:
                 break
             finder.add(encoded.table, rows.client if self._has_clients else "", encoded.client_place)
             cells += len(encoded.table) * len(encoded.table.names)
-            if cells > MAX_CELLS and len(first) >= MIN_TABLES:
+            if cells > MAX_CELLS and len(batch) >= MIN_TABLES:
                 break
-        if first and self._column is None:
-            self._column = finder.find(self._label, first[0][0].unused)
+        if batch and self._column is None:
+            self._column = finder.find(self._label, batch[0][0].unused)
             if self._is_owner and self._column is not None:
-                self._column = self._check_counter(self._column, [encoded.table for encoded, _ in first])
-        return chain((first.popleft() for _ in range(len(first))), tables)
+                self._column = self._check_counter(self._column, [encoded.table for encoded, _ in batch])
+        return batch
 
     def _check_counter(self, column: str, tables: Sequence[Table]) -> str | None:
         """Return the column, unless it only numbers the rows of each of an owner's files anew."""

@@ -345,3 +345,28 @@ def test_a_log_that_changes_is_never_tested_on_trained_rows():
         entries = make_entries(hash_rows(training.x), TRAINING, True), make_entries(hash_rows(test.x), TEST, False)
         known = known.merge(KnownSides(np.concatenate(entries)))
     assert len(trained) > 2600
+
+
+def test_logs_behind_a_whole_batch_of_shuffled_clients_are_tested_on_their_last_rows(monkeypatch):
+    monkeypatch.setattr("edgetrain.datasets.holdout.row_sources.MAX_CLIENTS", 3)
+    frames = {f"c{seed}": log(seed=seed).drop(columns="time") for seed in range(6)}
+    shuffled = {client: frames[client].sample(frac=1, random_state=0) for client in ("c0", "c1", "c2")}
+    _, note, _, tested = read(frames | shuffled, WRITTEN)
+    assert "last stretches" in note
+    for client in ("c3", "c4", "c5"):
+        x = join([part for part in tested if part.client == client])
+        assert np.allclose(np.sort(x[:, 0]), np.sort(frames[client].a[-len(x) :]), atol=1e-6)
+
+
+def test_ids_that_repeat_only_in_later_tables_keep_their_rows_together(monkeypatch):
+    monkeypatch.setattr("edgetrain.datasets.tables.row_ids.MAX_CELLS", 1)
+    monkeypatch.setattr("edgetrain.datasets.holdout.row_sources.MAX_CLIENTS", 2)
+    frames = {f"c{at}": visits(each=1 if at < 2 else 8, patient_id=f"P{at}{{:03}}".format) for at in range(4)}
+    for at, frame in enumerate(frames.values()):
+        frame["a"] += at
+    _, note, trained, tested = read(frames, WRITTEN)
+    assert "patient_id" in note
+    for client in ("c2", "c3"):
+        sides = [{*join([part for part in parts if part.client == client])[:, 0]} for parts in (trained, tested)]
+        assert all(sides)
+        assert not sides[0] & sides[1]
