@@ -7,7 +7,8 @@ import pytest
 
 import edgetrain.sdk.cloud.federation
 from edgetrain import keys
-from edgetrain.contracts import DetectorSpec, ServedPointer
+from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer
+from edgetrain.models.evaluation.comparison import compare_metrics
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.storage.base import find_record
 from edgetrain.tasks.pretrained.detr import description as detr
@@ -68,6 +69,17 @@ def test_it_is_downloaded_converted_registered_and_promoted(edgetrain_, served, 
 def test_no_promote_leaves_the_endpoint_unchanged(edgetrain_, served):
     assert "models promote objects --version 2" in edgetrain_(*COMMAND, "--no-promote").stderr
     assert live(served) is None
+
+
+def test_it_does_not_replace_a_better_live_version(edgetrain_, served, monkeypatch):
+    edgetrain_("models", "import-pretrained")
+    first = find_record(served.models, keys.model_file("objects", 1, keys.MANIFEST_FILE), Manifest)
+    monkeypatch.setattr("edgetrain.server.state.version_interfaces.find_live", lambda *_: first)
+    worse = compare_metrics(2, {"ap50": 0.7}, 1, {"ap50": 0.9}, is_same_data=True)
+    monkeypatch.setattr("edgetrain.sdk.models.comparing.compare_on_same_data", lambda *_: worse)
+    outcome = edgetrain_(*COMMAND)
+    assert (outcome.code, live(served)) == (2, None)
+    assert outcome.sentence.endswith("run `edgetrain models promote objects --version 2 --force`")
 
 
 def test_the_small_detector_is_not_promoted_by_default(edgetrain_, served):
