@@ -211,17 +211,17 @@ def _measure_logs(
     first_error = None
     rows = 0
     for _, table in tables.read(tables.options.reading, Remarks()):
-        if (longest := max(split(table), key=len, default=None)) is None:
+        if not (logs := list(split(table))):
             continue
         try:
-            found = choose(longest.rows(slice(MAX_MEASURED_ROWS)))
+            found = choose(max(logs, key=len).rows(slice(MAX_MEASURED_ROWS)))
         except DataFileInvalid as error:
             first_error = first_error or error
             rows += len(table)
             continue
         if found is None:
             return None
-        for log in split(table):
+        for log in logs:
             rows += len(log)
             try:
                 measured.append((measure(log.rows(slice(MAX_MEASURED_ROWS)), found), len(log)))
