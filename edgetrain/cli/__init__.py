@@ -1,7 +1,7 @@
 """The command line. Commands import boto3, TensorFlow and moto only when they run."""
 
 from edgetrain.common.entrances import IS_OWN_PROCESS
-from edgetrain.common.gc_tuning import collect_rarely
+from edgetrain.common.gc_tuning import collect_rarely, keep_for_good
 
 
 def main() -> None:
@@ -11,7 +11,8 @@ def main() -> None:
     from edgetrain.cli.ending import safe_ending
 
     with safe_ending():
-        from edgetrain.cli.app import app
+        with keep_for_good():
+            from edgetrain.cli.app import app
 
         app()
 

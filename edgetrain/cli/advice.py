@@ -12,6 +12,8 @@ import shlex
 from contextvars import ContextVar
 from typing import Any, Final
 
+from typer.core import TyperGroup
+
 #: The options that choose where a command works, by the name of the command function's parameter.
 #: `--stack` has two parameter names, so that a site's stack is never passed on as the operator's, or the reverse.
 PLACES: Final = {
@@ -40,7 +42,8 @@ def _add_places(advice: str, context: Any) -> str:
     words = advice.split()
     command = context.find_root().command
     for word in words[1:]:  # descend through the groups; arguments and options name no subcommand
-        command = getattr(command, "commands", {}).get(word, command)
+        if isinstance(command, TyperGroup):
+            command = command.get_command(context, word) or command
     # A parameter must match in both its name and its option, which keeps the two meanings of `--stack` apart.
     accepted = {(parameter.name, parameter.opts[0]) for parameter in command.params}
     added = [

@@ -169,3 +169,4 @@ for _name, _command in demo.WITH_HYPHEN.items():
     app.command(f"demo-{_name}", hidden=True, context_settings=CONTEXT)(_command)
 # `Application` prints this table as its help. Typer creates the instance, so the table is set on the class.
 Application.contents = CONTENTS
+Application.program = app

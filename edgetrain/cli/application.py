@@ -15,7 +15,7 @@ import typer
 from typer.core import TyperCommand
 
 from edgetrain.cli import advice, console, failures
-from edgetrain.cli.groups import Group
+from edgetrain.cli.groups import Commands, Group
 from edgetrain.cli.layout import print_paragraph
 from edgetrain.common.entrances import enter_command
 from edgetrain.errors import Interrupted
@@ -30,6 +30,14 @@ class Application(Group):
     #: The table of contents: a panel's title -> a command's name -> (the command, its line in the help).
     #: `cli/app.py` sets it.
     contents: ClassVar[Mapping[str, Mapping[str, tuple[Any, str]]]] = {}
+    #: All commands, which `cli/app.py` sets, too. An instance may begin with only the one that runs.
+    program: ClassVar[Commands] = Commands()
+
+    def get_command(self, ctx: Any, cmd_name: str) -> Any:
+        """Return a command, or None. One that has not been built yet, such as one that advice names, is built now."""
+        if cmd_name not in self.commands and (selected := self.program.select(cmd_name)) is not None:
+            self.commands.update(typer.main.get_group(selected).commands)
+        return super().get_command(ctx, cmd_name)
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the table of contents, and below it the epilogue, which names the options.

@@ -9,10 +9,11 @@ A `Layout` is an optional decorator of a command's function, which orders its op
 
 import copy
 import inspect
+import sys
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, Self, TypeVar
 
 import typer
 from typer.core import TyperCommand, TyperGroup
@@ -103,6 +104,22 @@ class Commands(typer.Typer):
             return command
 
         return registered
+
+    def __call__(self, *arguments: Any, **settings: Any) -> Any:
+        """Run a command line, by default that of this process.
+
+        Typer builds all its commands first, which takes longer than many of them run. So if the process's line begins
+        with a command, Typer gets only that one.
+        """
+        selected = self.select(sys.argv[1]) if len(sys.argv) > 1 and not (arguments or settings) else None
+        return typer.Typer.__call__(selected or self, *arguments, **settings)
+
+    def select(self, name: str) -> Self | None:
+        """Return a copy with only the command or the group of this name, or None if there is none."""
+        selected = copy.copy(self)
+        selected.registered_commands = [one for one in self.registered_commands if one.name == name]
+        selected.registered_groups = [one for one in self.registered_groups if one.name == name]
+        return selected if selected.registered_commands or selected.registered_groups else None
 
 
 def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:

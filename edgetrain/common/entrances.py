@@ -19,7 +19,7 @@ REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=
 #: that a command starts have to see it, too.
 _COMMANDS: Final[list[None]] = []
 #: Whether this process is the program `edgetrain`, so that no code of a caller runs after its command.
-#: `cli/__init__.py` sets it. Only then may `tasks/files/keras_import.py` hide optional libraries from Keras.
+#: `cli/__init__.py` sets it. Only then may Keras's optional libraries be hidden, and `keep_for_good` act.
 IS_OWN_PROCESS: Final = ContextVar("is_own_process", default=False)
 
 

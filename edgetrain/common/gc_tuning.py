@@ -1,8 +1,8 @@
 """Set up Python's garbage collector for programs whose objects are mostly modules, which stay until the end.
 
 The collector would search these objects for cycles again and again, which slows down the start and the exit. The
-command line, `app.py` and the training job call `collect_rarely` when they start. `tasks/files/keras_import.py` imports
-Keras within `keep_for_good`. Both functions affect the whole process, so they must not run in a user's own program.
+command line, `app.py` and the training job call `collect_rarely` when they start. Large imports, such as that of Keras,
+are made within `keep_for_good`. Both functions affect the whole process, so they leave a user's own program alone.
 """
 
 import atexit
@@ -10,6 +10,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
+
+from edgetrain.common.entrances import IS_OWN_PROCESS
 
 #: The arguments of `gc.set_threshold`: the new objects after which the youngest generation is collected, and for each
 #: older generation the collections of the one before it. Python's defaults are (700, 10, 10).
@@ -30,8 +32,11 @@ def collect_rarely() -> None:
 def keep_for_good() -> Iterator[None]:
     """Pause the collector during a large import, and exempt all objects that exist after it from later collections.
 
-    Use it only in a process that belongs to Edgetrain, because garbage in cycles that exists by then is never freed.
+    It does nothing unless the process is Edgetrain's, because garbage in cycles that exists by then is never freed.
     """
+    if not IS_OWN_PROCESS.get():
+        yield
+        return
     gc.disable()
     try:
         yield

@@ -22,6 +22,7 @@ from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.cli.options import Cores
 from edgetrain.cli.repeating import format_changed
+from edgetrain.common.gc_tuning import keep_for_good
 from edgetrain.common.option_panels import DATA_TOPICS, FOLDERS
 from edgetrain.common.whole_files import check_writable, save_file
 from edgetrain.datasets.options import DataOptions
@@ -125,9 +126,10 @@ def simulate(
     as_json: bool,
 ) -> None:
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
-    from edgetrain.sdk.runs.inputs import overridden
-    from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND
-    from edgetrain.sdk.simulation.simulate import simulate as simulate_run
+    with keep_for_good():
+        from edgetrain.sdk.runs.inputs import overridden
+        from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND
+        from edgetrain.sdk.simulation.simulate import simulate as simulate_run
 
     document = read_input(input_file)
     # Advice shows the user's own command with some options changed. The copy still has the field `task`.

@@ -1,5 +1,7 @@
 """The commands that messages advise reach the same cloud, site or device."""
 
+import sys
+
 import pytest
 import typer
 
@@ -58,3 +60,21 @@ def test_errors_are_completed_in_both_formats_and_for_one_command_only(edgetrain
 
 def test_the_pretrained_task_is_registered_and_not_trained(edgetrain_, federation):
     assert "`edgetrain models import-pretrained`" in edgetrain_("models", "download", "objects").sentence
+
+
+def test_a_process_builds_only_its_own_command_and_those_that_it_advises(monkeypatch, capsys, federation, tmp_path):
+    build = typer.main.get_command_from_info
+    built = set()
+
+    def watch(command_info, **settings):
+        built.add(command_info.name)
+        return build(command_info, **settings)
+
+    monkeypatch.setattr(typer.main, "get_command_from_info", watch)
+    monkeypatch.setattr(sys, "excepthook", sys.excepthook)  # Typer replaces it
+    monkeypatch.setattr(sys, "argv", ["edgetrain", "report", "none", "--data-dir", str(tmp_path / "cloud")])
+    with pytest.raises(SystemExit, match="2"):
+        app()
+    assert f"`edgetrain runs list --data-dir {tmp_path}/cloud`" in " ".join(capsys.readouterr().err.split())
+    assert "report" in built
+    assert not {"simulate", "federate"} & built
