@@ -11,7 +11,7 @@ neighbouring values. It is 0 if the other column is constant for each value, and
 import re
 import zlib
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
@@ -95,6 +95,11 @@ def do_repeat(ids: Array, rate: float = 1) -> bool:
     return bool(repeated > 1 and repeated >= MIN_REPEATED * rate * len(counts))
 
 
+def _count_different(numbers: Array) -> int:
+    # With `return_counts`, NumPy sorts, which is several times as fast for integers as its table of hashes.
+    return len(np.unique(numbers, return_counts=True)[1])
+
+
 @dataclass
 class _Column:
     """A column of the sample. `values` has its numbers, or a hash of each word, and NaN for gaps."""
@@ -115,7 +120,7 @@ class _Column:
     @cached_property
     def ranks(self) -> Array:
         """The position of each row's value among the different ones. Gaps come last."""
-        return np.searchsorted(self.different, self.values)
+        return np.unique(self.values, return_inverse=True)[1]
 
     @cached_property
     def is_code(self) -> bool:
@@ -173,6 +178,8 @@ class IdFinder:
         self._words: dict[str, list[str]] = {}
         # For each table, [rows, 2 + columns]: each row's draw, its client, and its values.
         self._blocks: list[Array] = []
+        # The sample of the last search, with its judgements. They hold until a table is added.
+        self._sample: _Sample | None = None
 
     def add(self, table: Table, client: str, client_place: int | None = None) -> None:
         """Add a table of one `client`, or with a column of clients. The first table decides which columns count."""
@@ -180,6 +187,7 @@ class IdFinder:
             ends = {*table.names[:AT_EACH_END], *table.names[-AT_EACH_END:]}
             names = [name for name in table.names if name and (name in ends or judge_name(name) > Naming.UNKNOWN)]
             self._names = [name for name in names if table.names.count(name) == 1]
+        self._sample = None
         self._rows += len(table)
         if self._rate * self._rows > MAX_ROWS:
             self._rate = 0.8 * MAX_ROWS / self._rows
@@ -221,10 +229,10 @@ class IdFinder:
         """
         if not self._blocks:
             return None
-        _, clients, *values = np.concatenate(self._blocks).T
-        columns = [_Column(name, one, self._words.get(name, ())) for name, one in zip(self._names, values, strict=True)]
-        sample = _Sample(columns, plain(label), np.unique(clients, return_inverse=True)[1], self._rate)
-        judged = (sample.judge(one, is_input=one.name in inputs) for one in columns if one.name in (*unused, *inputs))
+        if self._sample is None or self._sample.label != plain(label):
+            self._sample = self._make_sample(plain(label))
+        columns = (one for one in self._sample.columns if one.name in (*unused, *inputs))
+        judged = (self._sample.judge(one, is_input=one.name in inputs) for one in columns)
         if not (found := [one for one in judged if one is not None]):
             return None
         best = max(found, key=lambda one: (one.column.naming, -one.likeness, len(one.column.different)))
@@ -236,6 +244,11 @@ class IdFinder:
         ]
         return min(coarser, key=lambda one: len(one.different), default=best.column).name
 
+    def _make_sample(self, label: str) -> "_Sample":
+        _, clients, *values = np.concatenate(self._blocks).T.copy()
+        columns = [_Column(name, one, self._words.get(name, ())) for name, one in zip(self._names, values, strict=True)]
+        return _Sample(columns, label, np.unique(clients, return_inverse=True)[1], self._rate)
+
 
 @dataclass
 class _Sample:
@@ -245,6 +258,7 @@ class _Sample:
     label: str
     clients: Array
     rate: float
+    _judged: dict[tuple[str, bool], _Candidate | None] = field(default_factory=dict)
 
     @cached_property
     def _originals(self) -> Array:
@@ -254,6 +268,12 @@ class _Sample:
 
     def judge(self, column: _Column, *, is_input: bool) -> _Candidate | None:
         """Return the column as a candidate, if it has ids that repeat."""
+        key = column.name, is_input
+        if key not in self._judged:
+            self._judged[key] = self._examine(column, is_input=is_input)
+        return self._judged[key]
+
+    def _examine(self, column: _Column, *, is_input: bool) -> _Candidate | None:
         naming = column.naming
         count = len(column.different)
         if naming == Naming.ORDINARY or count < MIN_IDS[naming]:
@@ -264,7 +284,7 @@ class _Sample:
         ids = column.ranks[rows]
         at_clients = ids + count * self.clients[rows]
         # A column that only describes the clients names no sources within them.
-        if not do_repeat(ids, self.rate) or len(np.unique(at_clients)) == len(np.unique(self.clients[rows])):
+        if not do_repeat(ids, self.rate) or _count_different(at_clients) == _count_different(self.clients[rows]):
             return None
         # Numbers that start again at each client repeat, too, but only between clients.
         repeats_within = do_repeat(at_clients, self.rate)
@@ -317,7 +337,9 @@ def _weigh(
 def _draw_pairs(rows: Array, ids: Array) -> tuple[Array, Array, Array]:
     """Return random pairs of rows with the same id, with neighbouring ids, and with any. Each is [2, pairs]."""
     rng = np.random.default_rng(0)
-    order = np.lexsort((rng.random(len(ids)), ids))
+    # The rows are sorted by their ids, and at random within each. The keys all differ, so the sort need not be stable.
+    shuffled = np.argsort(rng.random(len(ids)))
+    order = shuffled[np.argsort(ids[shuffled] * len(ids) + np.arange(len(ids)))]
     rows = rows[order]
     _, starts, groups, sizes = np.unique(ids[order], return_index=True, return_inverse=True, return_counts=True)
     firsts = rng.permutation(np.flatnonzero(np.diff(groups) == 0))[:MAX_PAIRS]
