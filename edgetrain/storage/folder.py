@@ -208,6 +208,8 @@ class PrivateFolder(FolderStore, PrivateStore):
 
         Later objects in a folder of the same name reuse them.
         """
+        if not os.path.isdir(self._prefix + prefix):  # noqa: PTH112
+            return
         spares = self._spares_for(prefix)
         Path(spares).mkdir(parents=True, exist_ok=True)
         with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:

@@ -123,8 +123,10 @@ class StandaloneLearner(Learner):
         """Return the model before any round, without `WORK` tensors."""
 
     @abstractmethod
-    def infer(self, model: Model, x: Float32) -> Float32:
+    def infer(self, model: Model, x: Float32, cache: dict[str, Array] | None = None) -> Float32:
         """Return [examples, labels]: a logit for each class or label, or the numbers in their own units.
+
+        `cache` is like that of a `Batch`, and belongs to these examples.
 
         Raises:
             DataInvalid: the model is not of this learner.

@@ -8,6 +8,7 @@ Such a model, a forest, is *standalone*. A network with a solved last layer is n
 into *features*, over which the learner sums. `spec` is a task's `task.json`, and a `Model` has its tensors by name.
 """
 
+import hashlib
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -22,11 +23,14 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
 from edgetrain.federated.learners.registry import create_learner
-from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.federated.learners.trees.learner import MIN_CACHED_EXAMPLES, TreesLearner
 from edgetrain.models.runtime.features import Seen
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.native.trees import NativeKernels
 from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: The sets of examples whose scores a `StandaloneProgram` keeps: a run's test and validation examples.
+MAX_CACHED_SETS: Final = 2
 
 
 def load_learner(spec: TaskSpec) -> Learner:
@@ -38,12 +42,15 @@ def load_learner(spec: TaskSpec) -> Learner:
     return learner
 
 
-def rank_columns(spec: TaskSpec, model: Model) -> dict[str, float]:
+def rank_columns(spec: TaskSpec, model: Model, program: object = None) -> dict[str, float]:
     """Return each column's share of the loss that a forest's splits have removed, the largest first.
 
-    The result is empty for any other model.
+    The result is empty for any other model. The task's `program` is faster if it has just measured this model.
     """
-    if not spec.is_standalone or not isinstance(learner := create_learner(spec), TreesLearner):
+    if not spec.is_standalone:
+        return {}
+    learner = program.learner if isinstance(program, StandaloneProgram) else create_learner(spec)
+    if not isinstance(learner, TreesLearner):
         return {}
     return dict(sorted(learner.sum_gains(model).items(), key=lambda entry: -entry[1]))
 
@@ -63,6 +70,8 @@ class StandaloneProgram(TrainingProgram):
         self.learner = learner
         self.classes = len(spec.labels)
         self._check_labels = CHECKS[spec.kind]
+        # The learner's caches by the checksum of their examples. The newest is the last.
+        self._caches: dict[bytes, dict[str, Array]] = {}
 
     @property
     def threads(self) -> int:
@@ -83,9 +92,21 @@ class StandaloneProgram(TrainingProgram):
         return x.__getitem__
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
-        """Return the learner's logits or predicted numbers, [examples, labels]."""
+        """Return the learner's logits or predicted numbers, [examples, labels].
+
+        A run measures every round's model on the same examples, so the scores of its finished trees are cached.
+        """
         self._check_x(x)
-        return self.learner.infer(weights, x.astype(np.float32, copy=False))
+        x = np.ascontiguousarray(x, np.float32)
+        if len(x) < MIN_CACHED_EXAMPLES:
+            return self.learner.infer(weights, x)
+        checksum = hashlib.sha256(x.data).digest()
+        # The dictionaries are copied and then replaced, because other threads may be reading them.
+        caches = dict(self._caches)
+        cache = dict(caches.pop(checksum, {}))
+        answers = self.learner.infer(weights, x, cache)
+        self._caches = dict([*caches.items(), (checksum, cache)][-MAX_CACHED_SETS:])
+        return answers
 
     def _refuse_gradients(self, *_arguments: Any, **_options: Any) -> NoReturn:
         raise ProgramInvalid(f"the model of task {self.spec.task!r} is computed from sums: expected a network")

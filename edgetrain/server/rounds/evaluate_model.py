@@ -374,7 +374,7 @@ def _evaluate_round(
         personal_spread=personal_spread_of(clients),
         cost=None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, evaluated_at),
         statistics=statistics,
-        importance=dict([*rank_columns(program.spec, model).items()][: limits.MAX_RANKED_COLUMNS]) or None,
+        importance=dict([*rank_columns(program.spec, model, program).items()][: limits.MAX_RANKED_COLUMNS]) or None,
         min_score=min_score,
         doubt_score=doubt_score,
         best=best,

@@ -136,7 +136,7 @@ class Forest:
 
     def count_nodes(self) -> Array:
         """Return the number of each tree's nodes."""
-        return np.append(self.roots[1:], len(self.left)) - self.roots
+        return np.concatenate([self.roots[1:], [len(self.left)]]) - self.roots
 
     def hash_splits(self, first_tree: int, sizes: Array) -> bytes:
         """Return a digest of the splits that the trees from `first_tree` on had when they had these `sizes`.
@@ -238,7 +238,8 @@ def _make_tensor_error(name: str) -> DataInvalid:
 
 def is_within(indices: Array, size: int) -> bool:
     """Return whether all indices are from 0 to `size - 1`."""
-    return not indices.size or bool(indices.min() >= 0 and indices.max() < size)
+    # Searching for the positions takes a fraction of the time of `min` and `max` if there are few numbers.
+    return not indices.size or bool(indices.item(indices.argmin()) >= 0 and indices.item(indices.argmax()) < size)
 
 
 def _count_codes(features: Sequence[Feature]) -> int:

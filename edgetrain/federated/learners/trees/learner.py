@@ -29,7 +29,7 @@ threshold. Further terms:
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, TypeVar, cast
 
 import numpy as np
 
@@ -74,6 +74,7 @@ LAYOUT: Final = {
     "grid": ("float32", "XG"),
     "candidates": ("float32", "FC"),
 }
+Part = TypeVar("Part")
 
 
 class TreesLearner(StandaloneLearner):
@@ -99,7 +100,7 @@ class TreesLearner(StandaloneLearner):
         self.features = list_features(spec)
         self.objective = Objective(spec)
         self._inputs = spec.x.size
-        self._last_read: tuple[Model, Forest | None] = {}, None
+        self._last_read: tuple[Model, dict[object, object]] = {}, {}
         self._is_category = np.array([one.categories > 0 for one in self.features])
         #: The positions of the features that are numbers, whose values are counted on the grid.
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
@@ -154,16 +155,26 @@ class TreesLearner(StandaloneLearner):
         return forest.to_tensors()
 
     def read_forest(self, model: Model) -> Forest:
-        """Return a model's forest, after checking its tensors (`Forest.read`).
+        """Return a model's forest, after checking its tensors (`Forest.read`)."""
+        return self._read_once(model, Forest, lambda: Forest.read(model, self.features, self.objective.outputs))
 
-        All clients of a round have the same model, so the forest is cached for as long as the tensors are the same
+    def _read_plan(self, model: Model, forest: Forest, room: int) -> Plan:
+        """Return the plan of a model with this `forest`, after checking its tensors (`Plan.read`)."""
+        return self._read_once(model, (Plan, room), lambda: Plan.read(model, forest, len(self.features), room))
+
+    def _read_once(self, model: Model, key: object, read: Callable[[], Part]) -> Part:
+        """Return the part of a model that `read` gives and `key` names.
+
+        All clients of a round have the same model, so its parts are cached for as long as the tensors are the same
         objects.
         """
-        last, forest = self._last_read
-        if forest is None or last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
-            forest = Forest.read(model, self.features, self.objective.outputs)
-            self._last_read = dict(model), forest
-        return forest
+        last, parts = self._last_read
+        if last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
+            parts = {}
+            self._last_read = dict(model), parts
+        if key not in parts:
+            parts[key] = read()
+        return cast("Part", parts[key])
 
     def sum_gains(self, model: Model) -> dict[str, float]:
         """Return each column's share of the gain of all splits; all are 0 without a split."""
@@ -176,11 +187,16 @@ class TreesLearner(StandaloneLearner):
             shares[feature.column] += float(share)
         return dict(shares)
 
-    def infer(self, model: Model, x: Float32) -> Float32:
+    def infer(self, model: Model, x: Float32, cache: dict[str, Array] | None = None) -> Float32:
         """Return [examples, labels]: a logit for each class or label, or the numbers in their own units."""
         kernels = self.kernels(self.read_forest(model), self._is_category)
         walker = Walker(kernels, encode_features(self.features, x))
-        return self.objective.answer(to_float32(self._compute_scores(walker, len(kernels.forest.roots))))
+        trees = len(kernels.forest.roots)
+        # The last `depth` trees may still grow, so their scores would be of no use for the next round's model.
+        cached = trees if cache is None else max(trees - self.settings.depth, 0)
+        scores = self._compute_scores(walker, cached, cache).copy()
+        self._add_trees(walker, range(cached, trees), scores)
+        return self.objective.answer(to_float32(scores))
 
     def export(self, model: Model) -> bytes:
         """Return the forest as a `model.tflite`."""
@@ -214,7 +230,7 @@ class TreesLearner(StandaloneLearner):
         # There are three kinds of round. The first has neither terms nor a plan, one that learns the linear part has
         # terms, and any other has a plan. The trees before `finished` no longer grow.
         linear_terms = self._read_terms(model, step, rest)
-        plan = None if step.round == 1 or linear_terms else Plan.read(model, forest, len(self.features), len(rest))
+        plan = None if step.round == 1 or linear_terms else self._read_plan(model, forest, len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
         kernels = self.kernels(forest, self._is_category)
         values = encode_features(self.features, batch.x)
@@ -317,7 +333,7 @@ class TreesLearner(StandaloneLearner):
         """Return the forest after a round with a plan, and the next round's scales."""
         objective = self.objective
         labels, _, rest = self._divide_sums(total, step.round)
-        plan = Plan.read(model, forest, len(self.features), len(rest))
+        plan = self._read_plan(model, forest, len(rest))
         # The sums of all of the plan's leaves: the count, and each score's gradient, Hessian and squared gradient.
         terms = plan.divide_sums(rest, objective.outputs)[0].sum(0).astype(np.float64)
         adjusted = objective.adjust(scales, labels, terms, step.round)
@@ -392,7 +408,7 @@ class TreesLearner(StandaloneLearner):
             # A bucket of a text has the single threshold 0, which asks whether it has any word.
             candidates[[one.is_word for one in self.features], 0] = 0
             return Scales(*(np.ones(sizes[axis], np.float32) for axis in "K1Y")), grid, candidates
-        work = read_tensors(model, LAYOUT, sizes, WORK)
+        work = self._read_once(model, WORK, lambda: read_tensors(model, LAYOUT, sizes, WORK))
         require_valid(**{name: bool((work[name] > 0).all()) for name in Scales._fields})
         return Scales(*(work[name] for name in Scales._fields)), work["grid"], work["candidates"]
 
@@ -413,12 +429,16 @@ class TreesLearner(StandaloneLearner):
             if forest.linear is not None:
                 for rows in self._cut_chunks(len(values)):
                     forest.linear.add_scores(values[rows], scores[rows])
-        for rows in self._cut_chunks(len(values)):
-            for begin in range(done, trees, CHUNK_TREES):
-                walker.walk(range(begin, min(begin + CHUNK_TREES, trees)), rows, scores[rows])
+        self._add_trees(walker, range(done, trees), scores)
         if cache is not None:
             cache.update(trees=np.array(trees), digest=np.frombuffer(forest.hash_trees(trees), np.uint8), scores=scores)
         return scores
+
+    def _add_trees(self, walker: Walker, trees: range, scores: Float64) -> None:
+        """Add some trees to the scores of all examples, in place."""
+        for rows in self._cut_chunks(len(scores)):
+            for begin in range(0, len(trees), CHUNK_TREES):
+                walker.walk(trees[begin : begin + CHUNK_TREES], rows, scores[rows])
 
     def _cut_chunks(self, examples: int) -> Iterator[slice]:
         """Return slices of the examples, each with about `CHUNK_NUMBERS` features and terms, but 256 rows or more."""

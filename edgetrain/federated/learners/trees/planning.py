@@ -32,7 +32,7 @@ from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.growing import Growth
 from edgetrain.federated.learners.trees.plan import MAX_BINS, MAX_SCORES, Plan, count_channels, count_terms, list_leaves
-from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
+from edgetrain.federated.learners.trees.quantiles import enumerate_repeats, to_ranks
 
 #: The most leaves that a tree splits in a round.
 MAX_SPLITS: Final = 32
@@ -165,7 +165,8 @@ class Planner:
 
     def _locate(self, forest: Forest, nodes: Array) -> Array:
         """Return the position among the flat candidates of the first that is not below each node's threshold."""
-        return np.asarray(self._flat_candidates.searchsorted(forest.feature[nodes] + 1j * forest.threshold[nodes]))
+        keys = _join_keys(forest.feature[nodes], forest.threshold[nodes])
+        return np.asarray(self._flat_candidates.searchsorted(keys))
 
     @cached_property
     def _candidate_counts(self) -> Array:
@@ -174,12 +175,8 @@ class Planner:
 
     @cached_property
     def _flat_candidates(self) -> Array:
-        """Return the candidates of all features as one sorted array.
-
-        Each is the complex number feature + threshold i, because NumPy orders these by their real part first. One
-        `searchsorted` then serves all features.
-        """
-        return np.asarray(np.arange(len(self.candidates))[:, None] + 1j * self.candidates).ravel()
+        """Return the candidates of all features as one sorted array, so that one `searchsorted` serves them all."""
+        return _join_keys(np.arange(len(self.candidates))[:, None], self.candidates).ravel()
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
         """Return `cuts` rising candidates of each range, all in one array. The three arrays are [histograms].
@@ -197,19 +194,28 @@ class Planner:
         shares = gains / np.maximum(gains.cumsum(1)[:, -1:], 1e-300)
         # `below` is the running total of the flat candidates' weights. The cuts are evenly spaced in it.
         below = np.append(0, (1 + THRESHOLD_FOCUS * shares * self._candidate_counts[:, None]).cumsum())
+        # From here on, there is an entry for each cut.
         owner, within = enumerate_repeats(cuts)
-        fraction = (within + draw_uniform(self.step, "thresholds", len(cuts))[owner]) / cuts[owner]
-        places = below.searchsorted(below[low[owner]] + fraction * (below[high] - below[low])[owner]) - 1
+        fraction = (within + draw_uniform(self.step, "thresholds", len(cuts)).repeat(cuts)) / cuts.repeat(cuts)
+        places = below.searchsorted(below[low].repeat(cuts) + fraction * (below[high] - below[low]).repeat(cuts)) - 1
         # A histogram's places must be distinct and within its range. They are if `places - within` never falls, which
         # the running maximum ensures. The offsets `apart` keep that maximum from carrying over to the next histogram.
         apart = owner * self.candidates.size
-        starts = np.maximum.accumulate(np.clip(places - within, low[owner], (high - cuts)[owner]) + apart) - apart
+        starts = np.minimum(np.maximum(places - within, low.repeat(cuts)), (high - cuts).repeat(cuts))
+        starts = np.maximum.accumulate(starts + apart) - apart
         return np.asarray(self.candidates.take(starts + within))
 
     def _draw_order(self, purpose: str, weights: Array) -> Array:
         """Return each row's positions as drawn without replacement, with chances in proportion to the weights."""
+        if weights.shape[1] == 1:
+            return np.zeros(weights.shape, np.intp)
         # Efraimidis and Spirakis (2006): sorting by weight / log(uniform) is such a draw. The logarithm is negative,
         # and 1e-9 keeps it so if it is rounded to 0. Positions with a weight of 0 therefore come last.
         return np.argsort(
             weights / (compute_log(draw_uniform(self.step, purpose, *weights.shape)) - 1e-9), axis=1, kind="stable"
         )
+
+
+def _join_keys(feature: Array, threshold: Float32) -> Array:
+    """Return integers that are ordered by the feature, and then by the threshold."""
+    return np.asarray((feature.astype(np.int64) << 32) + to_ranks(threshold))

@@ -14,6 +14,7 @@ their lower and upper edges, and the number of values up to each upper edge.
 """
 
 from collections.abc import Sequence
+from functools import cache
 from typing import Final
 
 import numpy as np
@@ -38,6 +39,8 @@ COUNT_EVERY = 4
 #: and upper edge count among them.
 EDGES_PER_GROUP: Final = 5
 MIN_NORMAL: Final = float(np.finfo(np.float32).tiny)
+#: The lower edge of a grid's first cell.
+LOWEST: Final = np.array([-MAX_FLOAT], np.float32)
 
 
 def is_counting(round_number: int) -> bool:
@@ -50,7 +53,7 @@ def make_first_grid(features: Sequence[Feature], cells: int) -> Float32:
     # `places` is evenly spaced between -1 and 1. `wide` spreads it over all float32 numbers in their order, and `near`
     # stretches it to distances from the mean, in deviations.
     places = np.arange(1 - cells // 4, cells // 4) / (cells // 4)
-    wide = _from_ranks((places * _to_ranks(np.array([MAX_FLOAT], np.float32))).astype(np.int64))
+    wide = _from_ranks((places * to_ranks(np.array([MAX_FLOAT], np.float32))).astype(np.int64))
     near = places / (1 - np.abs(places))
     rows = {
         (mean, deviation): _make_row(np.append(wide, mean + deviation * near), cells)
@@ -64,8 +67,12 @@ def count_cells(values: Float32, places: Sequence[int], grid: Float32) -> Int64:
 
     `values` is [examples, all features], with NaN for a missing one. `grid` and the result are [places, cells].
     """
-    below = [np.sort(values[:, at]).searchsorted(edges, "right") for at, edges in zip(places, grid, strict=True)]
-    return np.diff(np.array(below, np.int64).reshape(grid.shape), prepend=0)
+    columns = np.ascontiguousarray(values.T[[*places]])
+    columns.sort()
+    below = np.zeros((len(grid), 1 + grid.shape[1]), np.int64)
+    for row, column, edges in zip(below, columns, grid, strict=True):
+        row[1:] = column.searchsorted(edges, "right")
+    return below[:, 1:] - below[:, :-1]
 
 
 def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tuple[Float32, Float32]:
@@ -90,7 +97,7 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
         ranks += memory * old.searchsorted(thresholds, "right") / max(len(old), 1)
         thresholds = thresholds[_select_evenly(ranks, len(candidates) - 1)]
     finer = _divide_cells(low, high, below, len(edges) - len(thresholds) - 1, step.min_group)
-    return _make_row(np.append(thresholds, finer), len(edges)), _make_row(thresholds, len(candidates))
+    return _make_row(np.concatenate([thresholds, finer]), len(edges)), _make_row(thresholds, len(candidates))
 
 
 def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, float] | None:
@@ -100,7 +107,7 @@ def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, fl
         return None
     low, high, below = _merge_sparse_cells(edges, running, min_group)
     first = high[below.searchsorted(min_group)]
-    last = low[below.searchsorted(below[-1] - min_group, "right").clip(max=len(low) - 1)]
+    last = low[min(int(below.searchsorted(below[-1] - min_group, "right")), len(low) - 1)]
     return (float(first), float(last)) if first < last else None
 
 
@@ -110,17 +117,24 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     The whole grid is halved again and again, but no part with fewer than `min_group` examples. The result has the
     cells' lower bounds, their upper bounds, and their running counts.
     """
-    below = np.append(0, running)
-    middles = np.arange(1, len(edges))
-    half_widths = middles & -middles  # the lowest bit that is set
-    # Halving the grid repeatedly, the edge at position m divides the cells from m - h to m + h, with h the lowest set
-    # bit of m. It stays if that part has enough examples.
-    in_part = below[np.minimum(middles + half_widths, len(edges))] - below[middles - half_widths]
-    is_kept = np.append(in_part >= min_group, True)
+    below = np.concatenate([[0.0], running])
+    begins, ends = _list_parts(len(edges))
+    # An edge stays if the part that it divides has enough examples, and the last one always does.
+    is_kept = below.take(ends) - below.take(begins) >= min_group
+    is_kept[-1] = True
     edges = edges[is_kept]
     running = running[is_kept]
     occupied = subtract_previous(running).nonzero()[0]
-    return np.append(np.float32(-MAX_FLOAT), edges)[occupied], edges[occupied], running[occupied]
+    return np.concatenate([LOWEST, edges])[occupied], edges[occupied], running[occupied]
+
+
+@cache
+def _list_parts(cells: int) -> tuple[Array, Array]:
+    """Return where the part begins and ends that each edge divides, if a grid is halved again and again."""
+    # The edge at position m divides the cells from m - h to m + h, with h the lowest set bit of m.
+    middles = np.arange(1, cells + 1)
+    half_widths = middles & -middles
+    return middles - half_widths, np.minimum(middles + half_widths, cells)
 
 
 def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Float64, min_group: int) -> Float32:
@@ -150,9 +164,8 @@ def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_gr
         parts = np.minimum(parts, EDGES_PER_GROUP * (counts // min_group))
     parts = parts.astype(np.int64)
     cell, within = enumerate_repeats(parts)
-    first = _to_ranks(low)[cell]
-    last = _to_ranks(high)[cell]
-    return _from_ranks(last - (last - first) * within // np.maximum(parts[cell] - 1, 1))
+    first, last = to_ranks(np.array([low, high]))
+    return _from_ranks(last[cell] - (last - first)[cell] * within // np.maximum(parts - 1, 1)[cell])
 
 
 def enumerate_repeats(counts: Array) -> tuple[Array, Array]:
@@ -161,7 +174,7 @@ def enumerate_repeats(counts: Array) -> tuple[Array, Array]:
     For the counts [2, 0, 3], these are [0, 0, 2, 2, 2] and [0, 1, 0, 1, 2].
     """
     owners = np.arange(len(counts)).repeat(counts)
-    return owners, np.arange(len(owners)) - (counts.cumsum() - counts)[owners]
+    return owners, np.arange(len(owners)) - (counts.cumsum() - counts).take(owners)
 
 
 def _select_evenly(ranks: Array, count: int) -> Array:
@@ -183,7 +196,8 @@ def _make_row(edges: Array, size: int) -> Float32:
     """Sort and pad edges. None is subnormal, because some runtimes read those as 0."""
     rounded = to_float32(edges)
     is_tiny = np.abs(edges) < MIN_NORMAL
-    rounded[is_tiny] = np.where(edges[is_tiny] < 0, -MIN_NORMAL, 0.0)
+    if np.count_nonzero(is_tiny):
+        rounded[is_tiny] = np.where(edges[is_tiny] < 0, -MIN_NORMAL, 0.0)
     distinct = _sort_distinct(rounded)
     row = np.full(size, MAX_FLOAT, np.float32)
     row[: len(distinct)] = distinct
@@ -196,13 +210,13 @@ def _sort_distinct(x: Array) -> Array:
     return np.concatenate([ordered[:1], ordered[1:][ordered[1:] != ordered[:-1]]])
 
 
-def _to_ranks(x: Float32) -> Int64:
+def to_ranks(x: Float32) -> Int64:
     """Return each number's position among all float32 numbers, from 0 at zero. Their bits are in that order."""
-    size = np.abs(x).view(np.int32).astype(np.int64)
-    return np.where(x < 0, -size, size)
+    size = np.abs(x).view(np.int32)
+    return np.where(x < 0, -size, size).astype(np.int64)
 
 
 def _from_ranks(ranks: Int64) -> Float32:
-    """Return the float32 numbers at these positions. This is the inverse of `_to_ranks`."""
+    """Return the float32 numbers at these positions. This is the inverse of `to_ranks`."""
     size = np.abs(ranks).astype(np.int32).view(np.float32)
     return np.where(ranks < 0, -size, size)

@@ -9,6 +9,7 @@ from edgetrain.federated.learners.base import BatchSums
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.learners.trees import quantiles
 from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.federated.learners.trees.walking import Walker
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from tests.helpers.fakes.programs import SPEC
@@ -57,3 +58,35 @@ def test_a_forest_is_checked_again_only_if_a_tensor_is_another():
     model[name] = model[name] + 5
     with pytest.raises(DataInvalid):
         PROGRAM.learner.read_forest(model)
+
+
+def test_measuring_each_round_walks_few_trees_and_gives_the_same_bits(monkeypatch):
+    program = StandaloneProgram(add_learner(SPEC, Trees(depth=2, version=2)))
+    x, _ = examples_of("a", 2000)
+    y = {"label": np.int32(x[:, 0] * x[:, 1] > 0)}
+    first = program.learner.make_initial_model()
+
+    def train(rounds, seed=1):
+        return train_alone(program, first, x, y, SPEC.client, rounds, seed=seed, client="a")[0]
+
+    # After three successive rounds come an earlier model, and one of another run.
+    models = [train(9), train(10), train(11), train(7), train(11, seed=2)]
+    halves = x[:1000], x[1000:]
+    expected = [program.learner.infer(model, half).tobytes() for model in models for half in halves]
+    assert len(set(expected)) == len(expected)
+    walk = Walker.walk
+    walked = []
+
+    def watch(walker, trees, rows, scores):
+        walked[-1] += len(trees)
+        return walk(walker, trees, rows, scores)
+
+    monkeypatch.setattr(Walker, "walk", watch)
+    answers = []
+    for model in models:
+        walked.append(0)
+        answers += [program.infer(model, half).tobytes() for half in halves]
+    assert answers == expected
+    whole = [2 * len(model["roots"]) for model in models]
+    # Each half walks the two growing trees, and the one that has just finished.
+    assert walked == [whole[0], 6, 6, whole[3], whole[4]]

@@ -57,7 +57,7 @@ class SignedLearner(StandaloneLearner):
         rows = np.vstack([model["rows"], total / self.unit]).astype(np.float32)
         return {"rows": rows, WORK + "total": total, WORK + "step": np.array(step)}
 
-    def infer(self, model, x):
+    def infer(self, model, x, cache=None):
         (rows,) = model.values()
         return np.outer(x @ rows.sum(0), np.float32([1, 0]))
 
