@@ -40,7 +40,7 @@ COUNT_EVERY = 4
 EDGES_PER_GROUP: Final = 5
 MIN_NORMAL: Final = float(np.finfo(np.float32).tiny)
 #: The lower edge of a grid's first cell.
-LOWEST: Final = np.array([-MAX_FLOAT], np.float32)
+MIN_EDGE: Final = np.array([-MAX_FLOAT], np.float32)
 
 
 def is_counting(round_number: int) -> bool:
@@ -125,7 +125,7 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     edges = edges[is_kept]
     running = running[is_kept]
     occupied = subtract_previous(running).nonzero()[0]
-    return np.concatenate([LOWEST, edges])[occupied], edges[occupied], running[occupied]
+    return np.concatenate([MIN_EDGE, edges])[occupied], edges[occupied], running[occupied]
 
 
 @cache
