@@ -107,7 +107,7 @@ MOVED: Final = {
     "edgetrain.sdk.public.sites": "edgetrain.sdk.sites.public",
     "edgetrain.sdk.reporter": "edgetrain.common.reporter",
     "edgetrain.sdk.tasks.editing": "edgetrain.datasets.task_editing",
-    "edgetrain.sdk.tasks.with_trees": "edgetrain.datasets.tables.with_trees",
+    "edgetrain.sdk.tasks.with_trees": "edgetrain.datasets.tables.counterparts",
     "edgetrain.server.live_comparison": "edgetrain.server.comparison.on_test_set",
     "edgetrain.server.operations.schedules.places": "edgetrain.server.validation.places",
     "edgetrain.site": "edgetrain.clients.site",

@@ -24,7 +24,7 @@ from benchmarks.accuracy.motion import PUBLISHED
 from benchmarks.tables import Table as Results
 from benchmarks.tables import add_write_option
 from edgetrain import DataOptions
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 
 EPSILON = 3
 OWNERS = 5
@@ -79,7 +79,7 @@ def write_table(path: Path, label: str, bounds: Bounds, *, task_file: str | None
     if label not in bounds:
         public["classes"] = sorted(set(rows[label]))
     if task_file is not None:
-        Path(task_file).write_text(source_from_bounds(DataOptions(**public)))
+        Path(task_file).write_text(propose_from_bounds(DataOptions(**public)).source)
         public = {"label_column": label}
     return [DataOptions(csv="train.csv", public_test="test.csv", clients=OWNERS, **public)]
 

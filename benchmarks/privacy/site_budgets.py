@@ -22,7 +22,7 @@ from benchmarks.tables import Table, add_write_option
 from edgetrain import DataOptions
 from edgetrain.clients.site.declaring import declaration_of
 from edgetrain.contracts import RunInput, SitePolicy, Spent
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.server.validation.client_settings import settings_of_run
 from edgetrain.server.validation.private_defaults import choose_dp_sgd
 from edgetrain.server.validation.site_needs import needs_of
@@ -60,7 +60,7 @@ def write_split(folder: Path, split: int) -> pd.DataFrame:
 
 def write_tasks() -> None:
     """Write the generated task, and the same without its hidden layer."""
-    source = source_from_bounds(DataOptions(label_column=LABEL, classes="no,yes", bounds=HEART))
+    source = propose_from_bounds(DataOptions(label_column=LABEL, classes="no,yes", bounds=HEART)).source
     Path(NETWORK).write_text(source)
     Path(LINEAR).write_text(re.sub(r".*activation=.*\n", "", source))
 

@@ -93,6 +93,8 @@ class RescaledLinear(Linear):
     is_relative: bool = Field(default=False, exclude_if=lambda is_relative: not is_relative)
 
 
+#: The value of `--model` that gives a table a network in place of trees.
+NETWORK: Final = "network"
 #: The learners that clients of this version know.
 LEARNER_NAMES: Final = (Trees.name, Linear.name)
 
@@ -126,9 +128,17 @@ class LearnerSpec(Contract):
         return 6 if examples * self.max_term < 2**47 else 8
 
 
+def describe_way_to_network(task: str) -> str:
+    """Return the end of a message, which says how to get a network for the columns of a task with trees."""
+    # The name is cut, so that it stays within the 64 characters of an id.
+    options = f"--task {task[:56]}_{NETWORK} --model {NETWORK}"
+    return f"for a network with the same columns, repeat the import or the simulation with `{options}`"
+
+
 def describe_missing_network(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
     return (
         f"task {task} has trees, which have no form for Keras, PyTorch or int8: "
-        "use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite"
+        "use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite; "
+        f"{describe_way_to_network(task)}"
     )

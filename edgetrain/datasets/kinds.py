@@ -33,6 +33,7 @@ class TaskRequest:
             runs can use it.
         sample: If `folder` is only a sample of the owners' data: the sample's origin, which the task gets.
         model: The value of `--model`.
+        network_reason: Why the job cannot have trees, if it cannot, as a clause that follows "because".
         seed: The seed of the import.
         frames: The DataFrames that `folder` stands for, if the user has passed the data in memory.
         say: Shows a message to the user, such as that a download begins.
@@ -44,6 +45,7 @@ class TaskRequest:
     classes: tuple[str, ...] = ()
     sample: TaskOrigin | None = None
     model: str | None = None
+    network_reason: str | None = None
     seed: int = 0
     frames: Mapping[str, Any] | None = None
     say: Callable[[str], None]

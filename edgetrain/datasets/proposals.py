@@ -44,7 +44,6 @@ from edgetrain.datasets.task_text import (
     format_value,
     quote_text,
 )
-from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Date, Text
 from edgetrain.inputs.tables.dates import START
@@ -117,20 +116,8 @@ TREE_SETTINGS: Final = {
     "min_examples": "the fewest rows in a leaf; None chooses by the size of the table",
     "version": "2 starts from a linear model; devices and sites before 0.8 need 1",
 }
-TREES_ARE_BETTER: Final = "The model is a network. Boosted trees often learn more from a table, in less time"
 #: The name of the variable in a generated file that lists the columns with too many categories for its network.
 WIDE_COLUMNS: Final = "wide_columns"
-
-
-def chooses_trees(model: str | None) -> bool:
-    """Return whether the `--model` of a new task for tables means trees. A generated network has the name `model`.
-
-    Raises:
-        UsageError: it means neither.
-    """
-    if model not in (None, "model", Trees.name):
-        raise UsageError(f"--model is {model!r}: expected trees for a task from tables, or no --model for a network")
-    return model == Trees.name
 
 
 def task_source(

@@ -55,7 +55,7 @@ OF_DEPLOYMENTS: Final = (
         "csv": "Your table, or a folder with one per client.",
         "label_column": "The column to predict.",
         "images": "Your images, in one folder per class.",
-        "model": "The model, such as trees for a table.",
+        "model": "The model, such as network for a table.",
         "clients": "Split the data over this many clients.",
         "rounds": "Number of rounds.",
         "save": "Keep the model and its report in this folder.",
@@ -71,8 +71,8 @@ def simulate(
     model: Annotated[
         str | None,
         typer.Option(
-            help=f"The task's model to train. For a new task {describe_choices()}; from --csv: trees.",
-            show_default="the first, or the one that suits the images",
+            help=f"The task's model to train. For a new task {describe_choices()}; for tables: trees or network.",
+            show_default="the first, or the one that suits the data",
             rich_help_panel=RUN,
         ),
     ] = None,

@@ -117,7 +117,8 @@ def describe(
         typer.Option(help="Content of that column.", show_default="classes for words and a few whole numbers"),
     ] = None,
     model: Annotated[
-        Literal["trees"] | None, typer.Option(help="The model of that task.", show_default="a network")
+        Literal["trees", "network"] | None,
+        typer.Option(help="The model of that task.", show_default="trees if all sites share sums"),
     ] = None,
     wait: Annotated[
         int, typer.Option(min=1, metavar="SECONDS", help="Time to wait for the answers to each question.")

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 WHERE = "Training job"
 HOW = "Training settings"
 TRAINERS_OWN = "the trainer's default"
+CENTRAL = "central training does not grow trees"
 TuneBackbone = Annotated[
     bool,
     typer.Option(
@@ -266,7 +267,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         # Generating a task and training it read the same tables, which are then parsed only once.
         keep_parsed_files(),
         showing_progress(console.note),
-        open_or_generate_task(task, options, console, model=settings["model"]) as chosen,
+        open_or_generate_task(task, options, console, model=settings["model"], network_reason=CENTRAL) as chosen,
     ):
         name = chosen.name  # `task` may be a file
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None

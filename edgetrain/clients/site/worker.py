@@ -381,6 +381,7 @@ def _described(folder: Path, order: SiteOrder, allowed: TaskPolicy) -> SiteResul
     """Return the answer to a question about the site's tables."""
     question = order.terms.question
     if question is None:
-        return SiteResult(columns=describing.columns_of(folder, allowed.read, allowed.min_group))
+        columns = describing.columns_of(folder, allowed.read, allowed.min_group)
+        return SiteResult(columns=columns.model_copy(update={"shares_sums": "sums" in allowed.shares}))
     numbers = describing.tally_of(folder, allowed.read, question, allowed.min_group)
     return SiteResult(tally=encode_tally(numbers, order.terms, order.site, order.peers))

@@ -68,6 +68,9 @@ class SiteColumns(Contract):
     columns: tuple[SiteColumn, ...] = Field(max_length=MAX_COLUMNS)
     min_group: int = Field(ge=1)
     has_header: bool = True
+    shares_sums: bool = Field(
+        default=False, exclude_if=lambda shares: not shares, description="Whether its policy allows the sums of trees."
+    )
 
     @property
     def can_tally(self) -> bool:
@@ -174,5 +177,6 @@ class Description(Contract):
     rows: int
     min_group: int
     has_header: bool = True
+    shares_sums: bool = Field(default=False, description="Whether every site's policy allows the sums of trees.")
     columns: tuple[ColumnDescription, ...]
     notes: tuple[str, ...] = ()

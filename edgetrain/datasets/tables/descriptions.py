@@ -38,9 +38,10 @@ from edgetrain.contracts.sites.descriptions import (
     DatePart,
     SiteColumn,
 )
-from edgetrain.datasets.proposals import TREES_ARE_BETTER, chooses_trees, explain_settings, task_source
+from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.tables.client_numbers import MIN_VALUES
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
+from edgetrain.datasets.tables.model_choice import choose_model
 from edgetrain.datasets.tables.survey import (
     MAX_WHOLE,
     Learned,
@@ -74,6 +75,7 @@ MAGNITUDES: Final = tuple(2 ** (step / 2) for step in range(-30, 9))
 GROUP: Final = 0.02
 #: The same if only one empty bin separates the groups, which also happens between the whole numbers 1 and 2.
 NEAR_GROUP: Final = 0.15
+NO_SUMS: Final = "not all sites share `sums` (with --model trees, their owners are asked for them)"
 #: Kind -> why such a column is not an input.
 UNUSED: Final = {
     "other": (
@@ -147,6 +149,7 @@ def describe(
         rows=rows,
         min_group=max((site.min_group for site in sites), default=1),
         has_header=any(site.has_header for site in sites),
+        shares_sums=all(site.shares_sums for site in sites),
         columns=columns,
         notes=notes,
     )
@@ -198,13 +201,13 @@ def propose_task_source(
             f"A class with fewer than {description.min_group:,} rows at each site may be missing. "
             "Add it to `labels`, because sites skip the rows of other classes."
         )
-    if model is None and not encoding.text_inputs:
-        reasons.append(f"{TREES_ARE_BETTER}: try `--model trees` for another task, if the sites may share sums.")
+    choice = choose_model(model, network_reason=None if description.shares_sums else NO_SUMS)
+    reasons.append(choice.reason)
     return task_source(
         survey,
         # `columns` is shorter than the description's only if the sites have a column of sample weights.
         is_weighted=len(columns) < len(description.columns),
-        has_trees=chooses_trees(model),
+        has_trees=choice.has_trees,
     ), reasons
 
 

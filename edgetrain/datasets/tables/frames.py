@@ -144,7 +144,7 @@ def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
     x, *others = part
     if not is_named(x):
         if (x := convert_to_array(f"{where}: x", x)).ndim != 2:
-            raise DataFileInvalid(f"{where}: x has the shape {list(x.shape)}: trees expect [rows, columns]")
+            raise DataFileInvalid(f"{where}: x has the shape {list(x.shape)}: a table needs [rows, columns]")
         # The columns get the names `x[0]`, `x[1]` and so on.
         x = name_by_position(x.T)
     rows = len(x if is_frame(x) else next(iter(x.values()), ()))
@@ -154,7 +154,7 @@ def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
         if name in list_column_names(x):
             raise DataFileInvalid(f"{where}: x has the column {name!r}, too: expected it only next to x")
         if (column := convert_labels(where, values)).shape not in ((rows,), (rows, 1)):
-            raise DataFileInvalid(f"{where}: {name} has the shape {list(column.shape)}: trees expect [{rows}]")
+            raise DataFileInvalid(f"{where}: {name} has the shape {list(column.shape)}: a table needs [{rows}]")
         added[name] = column.ravel()
     return x.assign(**added) if is_frame(x) else {**x, **added}
 

@@ -4,7 +4,7 @@
 
 - public values (`--bounds`, `--categories`), if there are no data or the task must not reveal them;
 - a sample, if the real rows stay with their owners;
-- the generated network of the same name, if the new task is its counterpart with trees;
+- the generated task `NAME`, if the new one is `NAME_trees` or `NAME_network`;
 - otherwise, a survey of all rows.
 
 `sdk/tasks/proposals.py` and `sdk/tasks/creating.py` find `propose_task` by the kind of input, and write the file. A
@@ -17,30 +17,27 @@ taken nothing else from the data, except statistics with noise. The task's *orig
 sites or devices that keep their own rows.
 """
 
-import shlex
 from functools import partial
 from typing import Final
 
 from edgetrain.common.options import flag
 from edgetrain.common.text.brevity import condense
 from edgetrain.contracts import TaskOrigin
-from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables, parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.proposals import TREES_ARE_BETTER, chooses_trees, explain_settings, task_source
+from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
+from edgetrain.datasets.tables.counterparts import propose_from_counterpart
 from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.model_choice import ModelChoice, choose_model
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
-from edgetrain.datasets.tables.with_trees import name_new_trees_task, propose_from_network
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 
-#: The value of `--model` that asks for a network, with a sample or without data.
-NETWORK: Final = "network"
 LOOKS_LIKE_LOG: Final = (
     "The rows look like a log, and this task sees each of them alone. To learn from how the values change, "
     "give another task name and --window, such as --window 2s, or 1h for a row each minute."
@@ -50,49 +47,48 @@ LOOKS_LIKE_LOG: Final = (
 def propose_task(request: TaskRequest) -> Proposal:
     """Return the proposal of a network or of boosted trees for tables."""
     options = request.options
-    # Without data, the options describe the task. `source_from_bounds` expects None for a network.
-    if request.folder is None:
-        return Proposal(source_from_bounds(options, None if request.model == NETWORK else request.model))
-    if request.sample is not None:
-        return _propose_from_sample(request, request.folder.tables)
-    has_trees = chooses_trees(request.model)
-    # A file such as `NAME_trees.py` takes the columns and labels of a generated `NAME.py` next to it.
-    if has_trees and (derived := propose_from_network(request.file, options.label_column, request.say)) is not None:
-        network, source = derived
-        return Proposal(source, basis=f"with the columns and labels of {network}")
-    public = parse_public_values(options)
-    _check_options(options, public)
+    if request.folder is None:  # the options describe the task
+        return propose_from_bounds(options, request.model)
     tables = request.folder.tables
+    public = parse_public_values(options)
+    choice = choose_model(
+        request.model,
+        # A sample's `--bounds` only correct it.
+        is_public=public is not None if request.sample is None else request.sample.kind == "public",
+        has_text=bool(options.text_column),
+        network_reason=request.network_reason,
+    )
+    has_trees = choice.has_trees
+    if request.sample is not None:
+        return _propose_from_sample(request, tables, choice)
+    # A network from public values must not take its size from the rows, as a counterpart's does.
+    if (has_trees or public is None) and (derived := propose_from_counterpart(request, tables, choice)) is not None:
+        return derived
+    _check_options(options, public)
     if public is None:
         survey = survey_tables(tables, parse_learned(options.learn), has_trees=has_trees)
         refine = None
     else:
         survey = describe_tables(tables, public)
-        refine = partial(_add_statistics, request, survey, public)
+        refine = partial(_add_statistics, request, survey, public, choice)
     # This frees the memory of the table that was read last.
     tables.forget()
     # `far_values` are notes on outliers that may spoil the training.
     reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
     if survey.is_log and survey.source_column is None:
         reasons.append(LOOKS_LIKE_LOG)
-    # Trees are not advised with public values, which are given for private runs: trees cannot be trained with noise.
-    # They also do worse on free text.
-    suits_trees = public is None and not survey.columns.text_inputs
-    if suits_trees and request.model is None and (trees := name_new_trees_task(request.file)) is not None:
-        reasons.append(f"{TREES_ARE_BETTER}: try `--task {shlex.quote(trees)} --model trees`.")
-    return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
+    return Proposal(task_source(survey, has_trees=has_trees), [*reasons, choice.reason], refine)
 
 
-def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
+def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoice) -> Proposal:
     """Return a task for tables like the sample, which is a small file with the same columns as the owners' data."""
     options = request.options
-    model, why = _choose_sample_model(request)
-    has_trees = model == Trees.name
+    has_trees = choice.has_trees
     survey = survey_sample(tables, options, request.origin, parse_learned(options.learn), has_trees=has_trees)
     # The second sentence, on the label's content, is replaced by one for samples.
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
-    reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]
+    reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), choice.reason]
     reasons += survey.far_values
     if not has_trees and survey.columns.locate_numbers():
         reasons.append(
@@ -103,27 +99,8 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
 
 
-def _choose_sample_model(request: TaskRequest) -> tuple[str, str]:
-    """Return the model for a sample, and the sentence that explains the choice.
-
-    Trees are the default, because they depend neither on the sample's scales nor on which client has which rows.
-    """
-    if request.model in (NETWORK, Trees.name):
-        return request.model, f"The model is {request.model}, as --model says."
-    if request.model is not None:
-        raise UsageError(f"--model is {request.model!r}: expected {Trees.name} or {NETWORK} for a sample of a table")
-    if request.options.text_column:
-        return NETWORK, "The model is a network, because there is free text."
-    if request.origin.kind == "public":
-        return (
-            NETWORK,
-            "The model is a network, which private runs need. Without noise, --model trees usually learns more.",
-        )
-    return Trees.name, f"The model is boosted trees (use --model {NETWORK} to change it)."
-
-
-def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
-    """Return the source of a task that is defined without any data.
+def propose_from_bounds(options: DataOptions, model: str | None = None) -> Proposal:
+    """Return a task that is defined without any data. `model` is the value of `--model`.
 
     It uses the options `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`.
 
@@ -141,7 +118,9 @@ def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
     survey = derive_survey(public, label.strip(), missing=missing)
-    return task_source(survey, TaskOrigin(kind="public", given=public.checksum), has_trees=chooses_trees(model))
+    choice = choose_model(model, is_public=True)
+    origin = TaskOrigin(kind="public", given=public.checksum)
+    return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [choice.reason])
 
 
 def _check_options(options: DataOptions, public: PublicValues | None) -> None:
@@ -157,7 +136,9 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
             )
 
 
-def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicValues, first: Task) -> Proposal:
+def _add_statistics(
+    request: TaskRequest, survey: TableSurvey, public: PublicValues, choice: ModelChoice, first: Task
+) -> Proposal:
     """Return the final proposal, whose numbers are scaled by noisy means and deviations if those are useful.
 
     This is a proposal's `refine`. `first` is the draft of the task, which scales its numbers by their bounds. It takes
@@ -167,5 +148,5 @@ def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicVal
         first, open_named_tables(request.options, request.frames), choose_hold_out(request.options, request.seed)
     )
     scaled, origin, how = with_statistics(survey, public, rows)
-    reasons = [*explain_settings(scaled, can_learn=False, can_keep=False), how]
-    return Proposal(task_source(scaled, origin, has_trees=first.learner is not None), reasons)
+    reasons = [*explain_settings(scaled, can_learn=False, can_keep=False), how, choice.reason]
+    return Proposal(task_source(scaled, origin, has_trees=choice.has_trees), reasons)

@@ -53,6 +53,8 @@ class Given:
     label_columns: tuple[str, ...] = ()
     seed: int = 0
     model: str | None = None
+    #: Why a new task from tables cannot have trees, if it cannot, as a clause that follows "because".
+    network_reason: str | None = None
     #: Returns the columns of a task's previous data, whose order published models expect.
     earlier_columns: Callable[[str], tuple[str, ...]] | None = None
     #: Gets the progress while a task's file is executed.

@@ -20,7 +20,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from edgetrain.common.reporter import Reporter
-from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.formats import list_combinable, list_named_sources
 from edgetrain.datasets.from_options import (
     TESTED,
@@ -120,8 +119,8 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     if isinstance(given.task, str | os.PathLike) or is_task(given.task):
         # `defined` are the arguments that the task defines, and that the call may therefore not have.
         defined = [*KERAS_ARGUMENTS]
-        if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:
-            defined.remove("kind")  # for trees on DataFrames, it stands for the option `learn`
+        if given.kind in LEARNED and list_frames(given) is not None:
+            defined.remove("kind")  # for the rows of a table, it stands for the option `learn`
         refuse(given, defined, "a task, which defines it: it is for a Keras model")
     # The task decides whether `(x, y)` are *raw rows*, which are encoded like those of a table's file, or inputs as
     # they are. `list_frames` would load the task for that question, so it is loaded here and kept.
@@ -222,5 +221,5 @@ def _open_task(
     """Open the task for data in files or DataFrames. It is generated if its name is new."""
     if isinstance(given.task, str | os.PathLike):
         name = format_task_argument(given.task)
-        return open_or_generate_task(name, options, reporter, frames, given.seed, given.model)
+        return open_or_generate_task(name, options, reporter, frames, given.seed, given.model, given.network_reason)
     return open_existing_task(complete_model(given, frames), options, reporter, frames)

@@ -20,8 +20,8 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.from_options import wants_forecast
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.tables.counterparts import find_label_column, is_generated
 from edgetrain.datasets.tables.frames import is_frame, is_named, is_series, join_columns
-from edgetrain.datasets.tables.with_trees import find_label_column
 from edgetrain.inputs.declarations import find_declared_kind
 from edgetrain.inputs.registry import list_readers
 from edgetrain.inputs.tables.positions import are_positions
@@ -30,6 +30,7 @@ from edgetrain.sdk.arguments.data_options import check_frame_options
 from edgetrain.sdk.arguments.given import LEARNED, Given, refuse
 from edgetrain.sdk.arguments.tasks import is_model, is_new_task, resolve_task
 from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.files.loading import file_of_task
 from edgetrain.tasks.partition import CLIENTS
 
 
@@ -57,7 +58,7 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
     """Return the call's DataFrames by name if they are raw rows, and otherwise None.
 
     They are raw rows for a new task, for a task that reads tables, and if the call has an option that only the reader
-    of tables knows. For boosted trees, each pair `(x, y)` is joined into one DataFrame of raw rows.
+    of tables knows. For a table's generated task, each pair `(x, y)` is joined into one DataFrame of raw rows.
     """
     parts = name_parts(given.data)
     # `label_columns` is set if the user names several label columns, which only the reader of arrays supports.
@@ -82,20 +83,22 @@ def reads_tables(task: Task) -> bool:
 
 
 def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None:
-    """Return the column name that `y` gets if these `(x, y)` are raw rows for trees, and otherwise None."""
+    """Return the column name that `y` gets if these `(x, y)` are raw rows, and otherwise None."""
     if is_model(given.task) or given.label_columns:
         return None
     if is_new_task(given.task):
-        if given.model != Trees.name:
+        # Other arrays, such as images, get no task. Their name is then reported as unknown.
+        if given.model is None and not all(is_named(x) or getattr(x, "ndim", 2) == 2 for x, *_ in pairs):
             return None
         # `Task.label_column` is the default name.
         return given.options.label_column or Task.label_column
     task = resolve_task(given, None)
-    columns = columns_of(task) if isinstance(task.learner, Trees) else None
-    if columns is None:
+    if (columns := columns_of(task)) is None:
         return None
     # The columns of `x` must be found in the task: by their position, or by their names.
-    if are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs):
+    file = file_of_task(task)
+    takes_rows = isinstance(task.learner, Trees) or (file is not None and is_generated(file))
+    if takes_rows and (are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs)):
         return given.options.label_column or find_label_column(task)
     return None
 

@@ -129,8 +129,7 @@ def _check_keras_arguments(given: Given) -> None:
         )
     if isinstance(model, Trees):
         raise TaskNotFound(
-            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, '
-            "y)) writes one"
+            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", data=(x, y)) writes one'
         )
     if not callable(model):
         raise TaskNotFound(

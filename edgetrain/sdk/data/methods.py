@@ -125,6 +125,7 @@ class DataMethods:
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task, list_import_notes
         from edgetrain.sdk.tasks.growth_advice import TaskData
+        from edgetrain.server.state.current_task import find_current_spec
         from edgetrain.storage.base import read_record
 
         # `locals()` has this method's parameters, of which those that describe the task and the data are taken.
@@ -139,9 +140,14 @@ class DataMethods:
         # This returns the columns of a task's last import, by the task's name. A new import of tables keeps their
         # order.
         parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
-        given = gather_arguments(**parameters, **options)
         # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
+        if is_new:
+            # Versions, schedules and devices may depend on the network of a task whose file is generated again.
+            deployed = find_current_spec(session.federation.models, Path(str(task)).stem)
+            if deployed is not None and not deployed.is_standalone:
+                parameters["network_reason"] = "the deployed task has one (use --model trees to change it)"
+        given = gather_arguments(**parameters, **options)
         # During the import, a table that is read twice is parsed only once. Afterwards, the global random generators
         # are restored for the caller's code. `task_and_data` yields the `Task` and its clients' examples.
         with (

@@ -30,6 +30,7 @@ from edgetrain.sdk.simulation.preparing import prepare_run
 from edgetrain.sdk.simulation.rounds import execute_rounds
 from edgetrain.sdk.simulation.settings import check_effort, check_run_options, choose_kept_folder
 from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.server.validation.combinations import find_network_reason
 from localcloud.system import allow_many_files
 
 
@@ -93,7 +94,7 @@ def simulate(
         alpha: Dirichlet's alpha for that division. Default: 0.3.
         labels: The names of a Keras model's classes, in the order of its outputs;
             for several heads, a dict of them. Default: the sorted names in the data, or numbers.
-        kind: What a Keras model learns, if its loss does not show that; or what trees learn from data in memory.
+        kind: What a Keras model learns, if its loss does not show that; or what a new task learns from data in memory.
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`.
             The largest probability / threshold wins.
@@ -114,7 +115,8 @@ def simulate(
             or a pattern. Default: detected.
         model: One of the task's models. Default: the first; for `detection`, the one that suits the images.
             For a new task from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound:
-            `whisper` or `small`; from tables, DataFrames or arrays: `trees`.
+            `whisper` or `small`; from tables, DataFrames or arrays: `trees` or `network`.
+            These get trees, unless they have free text or public values, or an option needs a network.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default:
             usually `fedavg`.
@@ -160,7 +162,7 @@ def simulate(
     checked = check_run_options(run_options, reporter)
     kept_folder = choose_kept_folder(save, folder)
     check_effort(processes=processes, cores=cores, baselines=baselines)
-    given = gather_arguments(**parameters, **data_options)
+    given = gather_arguments(**parameters, **data_options, network_reason=find_network_reason(checked))
 
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:

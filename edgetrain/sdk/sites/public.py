@@ -252,7 +252,7 @@ class Sites:
         *,
         label_column: str,
         learn: Literal["classes", "numbers"] | None = None,
-        model: Literal["trees"] | None = None,
+        model: Literal["trees", "network"] | None = None,
     ) -> Path:
         """Generate a task for the described tables, as an import does for its files, and return its file.
 
@@ -261,7 +261,7 @@ class Sites:
             description: The result of `describe`.
             label_column: The column to predict.
             learn: Whether its values are classes or numbers. Default: classes for words and for a few whole numbers.
-            model: `trees` for boosted trees. Default: a network.
+            model: Boosted trees or a network. Default: trees if all sites share `sums`.
 
         Raises:
             UsageError: The task exists, or the column cannot be learned.
@@ -287,7 +287,7 @@ class Sites:
         categories: Mapping[str, Sequence[str]] | None = None,
         text_column: Sequence[str] | str = (),
         missing: Sequence[str] = (),
-        model: Literal["trees"] | None = None,
+        model: Literal["trees", "network"] | None = None,
     ) -> Path:
         """Generate a task for tables from public values, and return its file.
 
@@ -301,13 +301,13 @@ class Sites:
             categories: The values of each column of words.
             text_column: The columns of free text.
             missing: Further texts that stand for a gap, such as `-999`.
-            model: `trees` for boosted trees. Default: a network.
+            model: Boosted trees or a network. Default: a network, which private runs need.
 
         Raises:
             UsageError: The task exists, or the values do not describe the labels and at least one input.
         """
         from edgetrain.datasets.options import DataOptions
-        from edgetrain.datasets.tables.propose import source_from_bounds
+        from edgetrain.datasets.tables.propose import propose_from_bounds
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.sdk.sites.tasks import choose_task_file
         from edgetrain.tasks.files.new_task import note_hidden_module, write_new
@@ -323,6 +323,10 @@ class Sites:
             missing=gaps,
             text_column=texts,
         )
-        write_new(file := choose_task_file(format_task_argument(task)), source_from_bounds(options, model))
+        file = choose_task_file(format_task_argument(task))
+        proposal = propose_from_bounds(options, model)
+        write_new(file, proposal.source)
+        for reason in proposal.reasons:
+            self._session.reporter.note(reason)
         note_hidden_module(file, self._session.reporter.note)
         return file

@@ -7,6 +7,7 @@ columns of all sites' tables together, and is enough to generate the task's Pyth
 from pathlib import Path
 
 from edgetrain.contracts import Description
+from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.descriptions import propose_task_source
 from edgetrain.datasets.tables.survey import Learned
 from edgetrain.errors import UsageError
@@ -40,7 +41,7 @@ def write_task(
     source, reasons = propose_task_source(description, label_column, learn, model)
     write_new(file, source)
     # A site's policy lists in `shares` what may leave the site. Trees send sums over examples, which it has to allow.
-    if model == "trees":
+    if model == Trees.name and not description.shares_sums:
         reasons.append(
             "Trees need `sums` in each policy's shares. Owners are asked for that when they approve the program."
         )

@@ -43,6 +43,7 @@ def open_or_generate_task(
     frames: Mapping[str, Any] | None = None,
     seed: int = 0,
     model: str | None = None,
+    network_reason: str | None = None,
 ) -> Iterator["Task"]:
     """Yield the task of this name. If it does not exist, generate it from the data.
 
@@ -55,12 +56,13 @@ def open_or_generate_task(
         frames: DataFrames by client, in place of files.
         seed: The seed of the import.
         model: The user's choice of a model, which a generated task gets.
+        network_reason: Why the job cannot have trees, if it cannot, as a clause that follows "because".
 
     Raises:
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
         DataFileInvalid: the data cannot be read.
     """
-    from edgetrain.contracts.learners import Trees
+    from edgetrain.contracts.learners import NETWORK, Trees
     from edgetrain.datasets.from_options import find_public_files, open_named_data
     from edgetrain.datasets.public.task_files import public_task_source
     from edgetrain.datasets.public_values import parse_classes
@@ -75,9 +77,9 @@ def open_or_generate_task(
     source = "csv" if frames else options.source()
     kind = _choose_proposer(source, options)
     dataset = find_public_files(options)
-    if model == Trees.name and source != "csv" and choose_new_task_file(name) is not None:
+    if model in (Trees.name, NETWORK) and source != "csv" and choose_new_task_file(name) is not None:
         other = "" if source is None else f" in place of {flag(source)}"
-        raise UsageError(f"--model trees generates a task from tables: expected --csv{other}, or no --model")
+        raise UsageError(f"--model {model} generates a task from tables: expected --csv{other}, or no --model")
     # None if the task exists, or if these data cannot generate one. It is then looked up by its name.
     file = choose_new_task_file(name) if dataset or kind else None
     if file is None:
@@ -98,6 +100,7 @@ def open_or_generate_task(
             options=options,
             classes=parse_classes(options),
             model=model,
+            network_reason=network_reason,
             seed=seed,
             frames=frames,
             say=reporter.note,

@@ -1,7 +1,9 @@
 """Check a run against the table in `conflicts.py`, which lists the pairs of features that cannot be combined."""
 
+from edgetrain.contracts import Contract, RunInput
 from edgetrain.server.validation.conflicts import CONFLICTS
-from edgetrain.server.validation.features import Draft, Feature
+from edgetrain.server.validation.features import LEARNER, TREES, Draft, Feature
+from edgetrain.server.validation.run_options import FLAGS
 
 
 def check_combinations(run: Draft) -> None:
@@ -14,6 +16,21 @@ def check_combinations(run: Draft) -> None:
     for conflict in CONFLICTS:
         if conflict.first.is_in(run) and conflict.second.is_in(run):
             raise conflict.error(conflict.message if isinstance(conflict.message, str) else conflict.message(run))
+
+
+def find_network_reason(wanted: RunInput) -> str | None:
+    """Return why a run with this input needs a network, as a clause that follows "because"; None if trees can do it."""
+    for conflict in CONFLICTS:
+        if conflict.first not in (LEARNER, TREES):
+            continue
+        # These features are named after a field. One that was set to its default counts too, such as `fedavg`.
+        field = conflict.second.name.strip("`")
+        value = getattr(wanted, field)
+        if field in wanted.model_fields_set and value is not None:
+            settings = sorted(value.model_fields_set) if isinstance(value, Contract) else []
+            flags = (FLAGS[name] for name in (*(f"{field}.{one}" for one in settings), field) if name in FLAGS)
+            return f"trees cannot use {next(flags, field)}"
+    return None
 
 
 def has_room_for(feature: Feature, run: Draft) -> bool:

@@ -33,6 +33,7 @@ from edgetrain.contracts import (
     Contract,
     RunInput,
 )
+from edgetrain.contracts.learners import describe_way_to_network
 from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.contracts.trainers import DP_SGD, remark_on_statistics
 from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
@@ -56,6 +57,7 @@ from edgetrain.server.validation.features import (
     SIMULATION,
     SITES,
     TRAINER,
+    TREES,
     Draft,
     Feature,
     client_feature,
@@ -197,6 +199,13 @@ def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
     return f"{name}{option} does not apply to the learner {learner} of task {run.input.task!r}, because {why}: {remedy}"
 
 
+def _refuse_training_option(field: str, why: str, remedy: str, run: Draft) -> str:
+    """Return the message for a field that only gradient descent uses."""
+    if TREES.is_in(run):
+        remedy = f"leave it out; {describe_way_to_network(run.input.task)}"
+    return _refuse_for_learner(field, why, remedy, run)
+
+
 def _refuse_noise_for_learner(field: str, run: Draft) -> str:
     """Return the message for a learner with a privacy `field`. Its remedy says how to train a network instead."""
     return _refuse_for_learner(field, _NO_NOISE, str(run.spec and advise_network(run.spec)), run)
@@ -204,18 +213,13 @@ def _refuse_noise_for_learner(field: str, run: Draft) -> str:
 
 CONFLICTS: Final = (
     Conflict(LEARNER, PRIVACY, _NO_NOISE, partial(_refuse_noise_for_learner, "privacy")),
-    Conflict(
-        task_feature("trees", lambda spec: spec.is_standalone),
-        EXAMPLE_PRIVACY,
-        _NO_NOISE,
-        partial(_refuse_noise_for_learner, "example_privacy"),
-    ),
+    Conflict(TREES, EXAMPLE_PRIVACY, _NO_NOISE, partial(_refuse_noise_for_learner, "example_privacy")),
     *(
         Conflict(
             LEARNER,
             Feature(f"`{field}`", partial(_find_changed, field)),
             why,
-            partial(_refuse_for_learner, field, why, remedy),
+            partial(_refuse_training_option, field, why, remedy),
         )
         for fields, why, remedy in _NOT_WITH_LEARNERS
         for field in fields

@@ -11,7 +11,7 @@ examples.
 from heapq import nlargest
 
 from edgetrain.contracts import DataIndex, RunInput, TaskSpec
-from edgetrain.contracts.learners import LearnerSettings, LearnerSpec
+from edgetrain.contracts.learners import LearnerSettings, LearnerSpec, Trees, describe_way_to_network
 from edgetrain.errors import InvalidRunInput
 from edgetrain.inputs.declarations import is_forecast
 
@@ -76,7 +76,8 @@ def check_room_in_sums(learner: LearnerSpec | None, wanted: RunInput, index: Dat
 def refuse_central_training(task: str, learner: LearnerSettings | LearnerSpec | None) -> None:
     """Raise `InvalidRunInput` if the task has a learner."""
     if learner is not None:
+        other = f"; {describe_way_to_network(task)}" if learner.name == Trees.name else ""
         raise InvalidRunInput(
             f"task {task!r} has the learner {learner.name}, which central training does not run: "
-            f"`edgetrain federate --task {task}` gives the model of all its data together"
+            f"`edgetrain federate --task {task}` gives the model of all its data together{other}"
         )

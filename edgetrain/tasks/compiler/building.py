@@ -31,7 +31,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import Contract, TaskSpec
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import NETWORK, Trees, describe_way_to_network
 from edgetrain.contracts.trainers import remark_on_statistics
 from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
@@ -412,8 +412,10 @@ def chosen_model(task: Task, model: str | None) -> str:
     """
     names = list(models_of(task))
     is_short = isinstance(task, ShortTask)
-    # A short task has only one model, which the default name finds even if its file has named it otherwise.
-    if model is None or (model == MODEL and is_short):
+    if model == NETWORK and Trees.name in names:
+        raise UsageError(f"task {task.name} already has trees: {describe_way_to_network(task.name)}")
+    # A short task has only one model, which these names find even if its file has named it otherwise.
+    if model is None or (model in (MODEL, NETWORK) and is_short):
         return names[0]
     if model == Trees.name and model not in names:
         again = ""

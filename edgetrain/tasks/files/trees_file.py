@@ -60,7 +60,7 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     if isinstance(declared := settings.get("input_kind"), InputSettings) and declared.shape is not None:
         settings.setdefault("x", TensorSpec(name="x", shape=declared.shape))
     if not {"x", "labels"} <= settings.keys():
-        raise TaskInvalid(f"{path}: trees need `columns` and `labels`: --model trees generates them for a new task")
+        raise TaskInvalid(f"{path}: trees need `columns` and `labels`: a task that is generated from tables has them")
     task: type[TreesTask] = type(path.stem, (TreesTask,), attributes | settings)
     # Trees have a fixed loss for each kind of task, so the file may name only that one.
     if "loss" in settings and task.kind in LOSS_OF_KIND and loss_named(task.loss) != LOSS_OF_KIND[task.kind]:

@@ -17,7 +17,7 @@ import edgetrain
 from edgetrain import DataOptions, keys
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, Receipt, RunRecord
 from edgetrain.contracts.scaling import SCALING_TENSOR
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.scaling.next_model import compute_mean_noise
@@ -125,7 +125,7 @@ def test_an_import_and_tasks_new_give_the_same_model_and_recipe(houses):
         return re.findall(r"label_scale = .*|dp_sgd=[^)]*|layers\..*", source)
 
     generated = (houses[0] / "homes.py").read_text()
-    assert read_recipe(generated) == read_recipe(source_from_bounds(DataOptions(**PUBLIC)))
+    assert read_recipe(generated) == read_recipe(propose_from_bounds(DataOptions(**PUBLIC)).source)
     assert len(read_recipe(generated)) == 7
     assert "optimizer_epsilon=0.06," in generated
 
@@ -180,7 +180,7 @@ def test_a_step_is_that_of_standardised_labels_and_the_loss_keeps_their_unit(bui
     ],
 )
 def test_an_edited_model_into_which_no_scaling_folds_is_trained_without_and_its_build_says_so(tmp_path, old, new):
-    source = source_from_bounds(DataOptions(**PUBLIC))
+    source = propose_from_bounds(DataOptions(**PUBLIC)).source
     said = []
     assert old in source
     (tmp_path / "edited.py").write_text(source.replace(old, new))
@@ -191,7 +191,7 @@ def test_an_edited_model_into_which_no_scaling_folds_is_trained_without_and_its_
 
 
 def test_label_scale_is_refused_with_another_loss(tmp_path):
-    (tmp_path / "other.py").write_text(source_from_bounds(DataOptions(**PUBLIC)) + 'loss = "huber"\n')
+    (tmp_path / "other.py").write_text(propose_from_bounds(DataOptions(**PUBLIC)).source + 'loss = "huber"\n')
     with pytest.raises(TaskInvalid, match="label_scale is for the loss mean_squared_error"):
         get_task(str(tmp_path / "other.py"))
 

@@ -18,7 +18,7 @@ from edgetrain.contracts import SiteData
 from edgetrain.datasets.from_options import open_named_tables
 from edgetrain.datasets.growth import Growth
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
@@ -249,7 +249,7 @@ def test_a_file_that_would_not_work_is_unchanged(edit):
 
 
 def test_a_task_from_public_values_takes_none_from_the_data():
-    write_task(source_from_bounds(DataOptions(label_column="label", classes="ok,worn", categories="line=B,C")))
+    write_task(propose_from_bounds(DataOptions(label_column="label", classes="ok,worn", categories="line=B,C")).source)
     write_rows("east", ("ok", "dry"), "AB")
     with pytest.raises(UsageError, match="takes none from the data"):
         update_task("pumps", data=DATA)

@@ -13,7 +13,7 @@ from edgetrain import DataOptions
 from edgetrain.datasets.from_options import open_named_tables
 from edgetrain.datasets.proposals import task_source
 from edgetrain.datasets.tables.frames import convert_to_table
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.protocol.features import FEATURES, list_program_features
@@ -142,7 +142,7 @@ def test_public_values_need_nothing_for_text():
     task = generate(text_column="note", classes="ham,spam")
     assert (task.task_origin.kind, columns_of(task).columns) == ("public", (Text("note"),))
     options = DataOptions(label_column="label", classes="ham,spam", text_column="note")
-    assert 'Text("note", buckets=4096)' in source_from_bounds(options)
+    assert 'Text("note", buckets=4096)' in propose_from_bounds(options).source
 
 
 def test_the_generated_network_is_narrow_and_has_no_word_of_the_data():
@@ -160,7 +160,7 @@ def test_more_classes_get_a_wider_network_that_follows_small_gradients(rows, cla
     source = task_source(survey_tables(tables))
     for setting in (f"Dense({width},", f"optimizer_epsilon={epsilon},", f"weight_decay={decay},"):
         assert setting in source
-    public = source_from_bounds(DataOptions(label_column="label", classes=",".join(names), text_column="note"))
+    public = propose_from_bounds(DataOptions(label_column="label", classes=",".join(names), text_column="note")).source
     assert "Dense(16," in public, "each further weight would get noise in a private run"
     assert f"optimizer_epsilon={epsilon}," in public
 

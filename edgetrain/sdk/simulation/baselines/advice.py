@@ -16,9 +16,9 @@ from edgetrain import limits
 from edgetrain.common.text.figures import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import NETWORK, Trees
 from edgetrain.contracts.personal_choice import find_personal_obstacle
-from edgetrain.datasets.tables.with_trees import find_label_column, is_generated, name_new_trees_task
+from edgetrain.datasets.tables.counterparts import find_label_column, is_generated, name_new_trees_task
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.validation.run_options import OPTIONS
 from edgetrain.tasks.base import Task
@@ -122,7 +122,7 @@ def _approach_pooled(
         name = next(
             one for one in (f"{run.task[:50]}{number}" for number in count(2)) if not Path(f"{one}.py").exists()
         )
-        changes = {**_leave_out(given, (*TRAINING, "rounds", "clients_per_round")), "task": name}
+        changes = {**_leave_out(given, (*TRAINING, "rounds", "clients_per_round")), "task": name, "model": NETWORK}
         return f"{start} a newly generated task, whose clients take one step in a round:", changes
     if defaults is not None:
         # The user's number of rounds is dropped only if the task's own is larger.

@@ -250,11 +250,11 @@ def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:
     can_regenerate = run.has_owners and spec.has_table_defaults and origin is not None and origin.kind == "clients"
     given = [name for name, value in run.options.items() if value is not None]
     for text, changes in list_advice(table, run.facts.record, spec, given, can_regenerate=can_regenerate):
-        # These three are left out of the check: the first two are not options of a run, and the id is taken.
+        # These four are left out of the check: the first three are not options of a run, and the id is taken.
         options = {
             name: value
             for name, value in {**run.options, **changes}.items()
-            if name not in ("task", "test_clients", "run_id")
+            if name not in ("task", "model", "test_clients", "run_id")
         }
         try:
             wanted = compose(spec.task, options, metric=table.metric)

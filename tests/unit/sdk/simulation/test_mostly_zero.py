@@ -7,7 +7,7 @@ import pytest
 import edgetrain
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
@@ -86,7 +86,7 @@ def test_amounts_with_refunds_may_be_negative(tmp_path):
 
 @pytest.mark.parametrize(("bounds", "may_be_zero"), [("0:5", True), ("1:5", False), ("-5:5", False)])
 def test_bounds_from_zero_may_be_those_of_counts(bounds, may_be_zero):
-    source = source_from_bounds(DataOptions(label_column="claims", bounds=["age=18:90", f"claims={bounds}"]))
+    source = propose_from_bounds(DataOptions(label_column="claims", bounds=["age=18:90", f"claims={bounds}"])).source
     assert (RMSE in source) == may_be_zero
     assert ("non_negative = True" in source) == (not bounds.startswith("-"))
 

@@ -1,23 +1,27 @@
-"""Generate the task `NAME_trees.py`, with boosted trees, from the generated task `NAME.py`, with a neural network.
+"""Generate a table's task from its *counterpart*, a generated task with the other model.
 
-If a command names a task that does not exist, Edgetrain *generates* its Python file from a *survey* of the user's
-tables, which finds the label, the classes and the columns. `propose.py` does that, and for trees first tries
-`propose_from_network`. It and the advice after a simulation suggest the new name with `name_new_trees_task`.
+`NAME_trees.py` gets boosted trees, and `NAME_network.py` a neural network. Both take their columns and labels from
+`NAME.py`, including the user's edits, and not from a new *survey* of the tables. So the tasks have the same test rows,
+and their results can be compared.
 
-The trees take their columns and labels from the network's file, including the user's edits, and not from a new survey.
-So both tasks have the same test rows, and their results can be compared. A parameter `network` is the path of that
-file, and `note` shows a message to the user.
+`propose.py` tries `propose_from_counterpart` before it surveys the tables. The advice after a simulation suggests a new
+name with `name_new_trees_task`. A parameter `network` is the path of a task's file with a network.
 """
 
 import re
 from collections.abc import Callable
+from copy import copy
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
 from edgetrain.common.text.names import plain
-from edgetrain.datasets.proposals import task_source
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.proposals import format_label_settings, task_source
 from edgetrain.datasets.tables.class_counts import replace_class_weights
-from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.model_choice import ModelChoice
+from edgetrain.datasets.tables.survey import TableSurvey, count_classes, survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.datasets.task_text import NON_NEGATIVE, OF_CLIENTS, format_assignment, format_by_class, quote_text
 from edgetrain.ids import is_id
@@ -57,40 +61,63 @@ def find_label_column(task: Task) -> str | None:
     return task.label_column if task.kind == "classification" else None
 
 
-def propose_from_network(file: Path, label_column: str | None, note: Callable[[str], None]) -> tuple[Path, str] | None:
-    """Return the path of the network's task that the new `file` is named after, and the source code for `file`.
+def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: ModelChoice) -> Proposal | None:
+    """Return the chosen model with the columns and labels of the task that the new one is named after.
 
     The result is None if there is no such generated task, if it does not predict one column of a table, or if that
     column differs from the user's `label_column`. The caller then surveys the tables.
     """
-    named = re.fullmatch(r"(.+)_trees\d*", file.stem)
-    if named is None or not (network := file.with_stem(named[1])).is_file():
+    named = re.fullmatch(rf"(.+)_{choice.name}\d*", request.file.stem)
+    if named is None or not (file := request.file.with_stem(named[1])).is_file():
         return None
-    if not is_generated(network):  # any other file may be a script, which must not run
+    if not is_generated(file):  # any other file may be a script, which must not run
         return None
-    task = get_task_lazily(str(network), note)
-    text = TaskFile(network.read_bytes())
+    task = get_task_lazily(str(file), request.say)
+    text = TaskFile(file.read_bytes())
     columns = columns_of(task)
     label = find_label_column(task)
-    # `plain` ignores letter case and extra spaces. Without a `label_column`, the network's label is accepted.
-    if columns is None or label is None or plain(label) != plain(label_column or label):
+    # `plain` ignores letter case and extra spaces. Without a `label_column`, the counterpart's label is accepted.
+    if columns is None or label is None or plain(label) != plain(request.options.label_column or label):
         return None
     classes = task.labels if task.kind == "classification" else ()
-    # The columns that the network's file knows of, but does not use as inputs. `dict.fromkeys` removes duplicates.
+    # The columns that the file knows of, but does not use as inputs. `dict.fromkeys` removes duplicates.
     unused = tuple(name for name in dict.fromkeys(text.list_known_columns()) if name not in columns.names)
     # Trees need only the label, the classes and the columns. So the survey's two explanations, the label's statistics
     # (`Spread`) and the reasons for left-out columns are empty.
     survey = TableSurvey(
         label, "", classes, "", Spread(), columns, {}, rows=0, clients=0, unused=unused, source_column=columns.sources
     )
-    # The origin says whether the task's columns and classes come from the clients' data, which private runs must know.
+    # This precedes the measuring, so that thresholds which the user has removed do not come back.
+    settings = _copy_class_settings(task, request.say) or format_label_settings(survey)
+    # The origin says whether the task's values come from the clients' data, which private runs must know.
     origin = task.task_origin or OF_CLIENTS
-    settings = _copy_class_settings(task, note)
-    return network, task_source(survey, origin, is_weighted=task.weighted, has_trees=True, class_settings=settings)
+    if not choice.has_trees:
+        survey = _measure_for_network(survey, tables)
+        origin = OF_CLIENTS
+    source = task_source(survey, origin, is_weighted=task.weighted, has_trees=choice.has_trees, class_settings=settings)
+    return Proposal(source, [choice.reason, *survey.far_values], basis=f"with the columns and labels of {file}")
+
+
+def _measure_for_network(survey: TableSurvey, tables: Tables) -> TableSurvey:
+    """Add what decides a network's size and training: the numbers of rows and clients, and the labels' statistics."""
+    # The user need not name the label again.
+    narrowed = copy(tables)
+    narrowed.options = replace(tables.options, label_column=survey.label)
+    found = survey_tables(narrowed, "classes" if survey.classes else "numbers")
+    counts = count_classes(survey.classes, dict(zip(found.classes, found.counts, strict=True)))
+    return replace(
+        survey,
+        numbers=found.numbers,
+        rows=found.rows,
+        clients=found.clients,
+        counts=counts,
+        is_divided=found.is_divided,
+        far_values=found.far_values,
+    )
 
 
 def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
-    """Return source lines that give the trees the network's class weights, thresholds, metrics and `non_negative`.
+    """Return source lines that give the new task this one's class weights, thresholds, metrics and `non_negative`.
 
     Class weights become decision thresholds if they have an equivalent. The model then decides alike, but its
     probabilities are not distorted.
@@ -99,8 +126,8 @@ def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
     weights, thresholds = replace_class_weights(own_weights, thresholds_of(task))
     if weights != own_weights:
         note(
-            f"The trees get `class_thresholds` for the `class_weight` of {task.name}, "
-            "so that their probabilities are true."
+            f"The new task gets `class_thresholds` for the `class_weight` of {task.name}, "
+            "so that its probabilities are true."
         )
     lines = []
     # The weights that remain are either the word `balanced`, or a number for each class.

@@ -1,0 +1,56 @@
+"""Choose between boosted trees and a network for a new task from tables (ADR 76).
+
+Every way to generate such a task calls `choose_model`: from all rows, from a sample, from public values, and from the
+description of the sites' tables.
+"""
+
+from typing import NamedTuple
+
+from edgetrain.contracts.learners import NETWORK, Trees
+from edgetrain.errors import UsageError
+from edgetrain.tasks.files.model_file import MODEL
+
+
+class ModelChoice(NamedTuple):
+    """The model of a new task, as a value of `--model`, and the sentence that tells the user."""
+
+    name: str
+    reason: str
+
+    @property
+    def has_trees(self) -> bool:
+        """Whether the model is boosted trees."""
+        return self.name == Trees.name
+
+
+def choose_model(
+    named: str | None, *, is_public: bool = False, has_text: bool = False, network_reason: str | None = None
+) -> ModelChoice:
+    """Return the model that the user has named. Otherwise it is trees, unless the job needs a network.
+
+    Args:
+        named: The value of `--model`.
+        is_public: Whether the task has only public values, which are given for private runs.
+        has_text: Whether a column has free text, on which trees are slower and less accurate.
+        network_reason: Why the caller's job needs a network, if it does, as a clause that follows "because".
+
+    Raises:
+        UsageError: `named` is neither of the two.
+    """
+    if named == Trees.name:
+        return ModelChoice(Trees.name, "The model is boosted trees, as --model says.")
+    # A generated network's program has the name `MODEL`, by which a report's command repeats its import.
+    if named in (NETWORK, MODEL):
+        return ModelChoice(NETWORK, "The model is a network, as --model says.")
+    if named is not None:
+        raise UsageError(f"--model is {named!r}: expected {Trees.name} or {NETWORK} for a task from tables")
+    if network_reason is not None:
+        return ModelChoice(NETWORK, f"The model is a network, because {network_reason}.")
+    if has_text:
+        return ModelChoice(NETWORK, "The model is a network, because there is free text.")
+    if is_public:
+        return ModelChoice(
+            NETWORK,
+            "The model is a network, which private runs need. Without noise, --model trees usually learns more.",
+        )
+    return ModelChoice(Trees.name, f"The model is boosted trees (use --model {NETWORK} to change it).")
