@@ -132,7 +132,7 @@ def describe_way_to_network(task: str) -> str:
     """Return the end of a message, which says how to get a network for the columns of a task with trees."""
     # The name is cut, so that it stays within the 64 characters of an id.
     options = f"--task {task[:56]}_{NETWORK} --model {NETWORK}"
-    return f"for a network with the same columns, repeat the import or the simulation with `{options}`"
+    return f"for a network, repeat the command that generated the task with `{options}`"
 
 
 def describe_missing_network(task: str) -> str:

@@ -40,6 +40,7 @@ from edgetrain.contracts import (
     TaskPolicy,
     TaskSpec,
 )
+from edgetrain.contracts.learners import Trees
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle, find_shared_data
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
@@ -200,6 +201,15 @@ def check_sums_allowed(policy: SitePolicy, rules: TaskPolicy, learner: str) -> N
             'that, add "sums" to shares',
             code="shares",
         )
+
+
+def allows_sums(policy: SitePolicy, rules: TaskPolicy) -> bool:
+    """Return whether `check_sums_allowed` lets trees train."""
+    try:
+        check_sums_allowed(policy, rules, Trees.name)
+    except WorkRefused:
+        return False
+    return True
 
 
 def check_summed_examples(rules: TaskPolicy, examples: int, persons: npt.NDArray[np.int64] | None = None) -> None:

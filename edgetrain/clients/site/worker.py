@@ -280,7 +280,7 @@ class Worker:
         allowed = policy.tasks[order.terms.task]
         model = order.model
         if model is None:
-            return SiteOutput(result=_described(opened[0], order, allowed)), b""
+            return SiteOutput(result=_described(opened[0], order, policy)), b""
         program = self._turns.program_of(model)
         divided = self._divide(policy, order, program, opened, notes)
         examples = divided.examples
@@ -377,11 +377,12 @@ def _code_of(error: Exception) -> RefusalCode:
     return "data" if isinstance(error, DataFileInvalid) else "failed"
 
 
-def _described(folder: Path, order: SiteOrder, allowed: TaskPolicy) -> SiteResult:
+def _described(folder: Path, order: SiteOrder, policy: SitePolicy) -> SiteResult:
     """Return the answer to a question about the site's tables."""
+    allowed = policy.tasks[order.terms.task]
     question = order.terms.question
     if question is None:
         columns = describing.columns_of(folder, allowed.read, allowed.min_group)
-        return SiteResult(columns=columns.model_copy(update={"shares_sums": "sums" in allowed.shares}))
+        return SiteResult(columns=columns.model_copy(update={"shares_sums": rules.allows_sums(policy, allowed)}))
     numbers = describing.tally_of(folder, allowed.read, question, allowed.min_group)
     return SiteResult(tally=encode_tally(numbers, order.terms, order.site, order.peers))

@@ -75,7 +75,7 @@ MAGNITUDES: Final = tuple(2 ** (step / 2) for step in range(-30, 9))
 GROUP: Final = 0.02
 #: The same if only one empty bin separates the groups, which also happens between the whole numbers 1 and 2.
 NEAR_GROUP: Final = 0.15
-NO_SUMS: Final = "not all sites share `sums` (with --model trees, their owners are asked for them)"
+NO_SUMS: Final = "not all sites may share `sums` (with --model trees, their owners are asked for them)"
 #: Kind -> why such a column is not an input.
 UNUSED: Final = {
     "other": (

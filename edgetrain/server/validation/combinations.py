@@ -21,16 +21,21 @@ def check_combinations(run: Draft) -> None:
 def find_network_reason(wanted: RunInput) -> str | None:
     """Return why a run with this input needs a network, as a clause that follows "because"; None if trees can do it."""
     for conflict in CONFLICTS:
-        if conflict.first not in (LEARNER, TREES):
+        field = conflict.second.field
+        if field is None or conflict.first not in (LEARNER, TREES):
             continue
-        # These features are named after a field. One that was set to its default counts too, such as `fedavg`.
-        field = conflict.second.name.strip("`")
-        value = getattr(wanted, field)
-        if field in wanted.model_fields_set and value is not None:
-            settings = sorted(value.model_fields_set) if isinstance(value, Contract) else []
-            flags = (FLAGS[name] for name in (*(f"{field}.{one}" for one in settings), field) if name in FLAGS)
-            return f"trees cannot use {next(flags, field)}"
+        # A field that was set to its default counts too: who asks for `fedavg` wants weights to be averaged.
+        if field in wanted.model_fields_set and getattr(wanted, field) is not None:
+            return f"trees cannot use {_name_option(wanted, field)}"
     return None
+
+
+def _name_option(wanted: RunInput, field: str) -> str:
+    """Return an option of the command that has set this field or one of its settings, or else the field's name."""
+    value = getattr(wanted, field)
+    settings = sorted(value.model_fields_set) if isinstance(value, Contract) else []
+    names = [*(f"{field}.{setting}" for setting in settings), field]
+    return next((FLAGS[name] for name in names if name in FLAGS), field)
 
 
 def has_room_for(feature: Feature, run: Draft) -> bool:

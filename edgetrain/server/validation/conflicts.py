@@ -217,7 +217,7 @@ CONFLICTS: Final = (
     *(
         Conflict(
             LEARNER,
-            Feature(f"`{field}`", partial(_find_changed, field)),
+            Feature(f"`{field}`", partial(_find_changed, field), field),
             why,
             partial(_refuse_training_option, field, why, remedy),
         )

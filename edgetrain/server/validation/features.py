@@ -43,16 +43,20 @@ class Draft:
 
 @dataclass(frozen=True)
 class Feature:
-    """Something that a run may have. `name` is its name in the manual, and `is_in` is truthy for a run that has it."""
+    """Something that a run may have. `name` is its name in the manual, and `is_in` is truthy for a run that has it.
+
+    `field` is set if the feature is a whole field of the run's input.
+    """
 
     name: str
     is_in: Callable[[Draft], object]
+    field: str | None = None
 
 
 def field_feature(field: str) -> Feature:
     """Return the feature of runs whose input has this field with a value other than None, False, 0 or ()."""
     # The tuple also covers 0, which equals False.
-    return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()))
+    return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()), field)
 
 
 def client_feature(field: str) -> Feature:
