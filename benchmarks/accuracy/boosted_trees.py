@@ -89,12 +89,12 @@ def pool(batches: Sequence[Batch]) -> Batch:
 
 
 def read_split(folder: Path, table: PublicTable, seed: int) -> Split:
-    """Read a table with the task that Edgetrain generates."""
+    """Read a table with the columns of its generated network, so that the rows are those of `public_tables`."""
     options = edgetrain.DataOptions(csv=(folder / table.path).absolute(), **table.options)
     with (
         tempfile.TemporaryDirectory() as scratch,
         contextlib.chdir(scratch),
-        open_or_generate_task("public", options, seed=seed) as task,
+        open_or_generate_task("public", options, seed=seed, model="network") as task,
     ):
         spec = task_spec(task, "trees", ())
         clients = list[Batch]()

@@ -1,4 +1,4 @@
-"""Train public tables as they are, with default settings,
+"""Train public tables as they are, with the generated network and its default settings,
 beside scikit-learn's linear model and boosted trees on the same rows.
 
     python -m benchmarks.accuracy.public_tables FOLDER [--splits 5] [--alpha 0.5] [--local-epochs] [--tables NAME ...]
@@ -132,7 +132,7 @@ def list_test_rows(table: PublicTable, path: Path, seed: int) -> dict[str, Any]:
     with (
         tempfile.TemporaryDirectory() as folder,
         contextlib.chdir(folder),
-        open_or_generate_task("public", options, seed=seed) as task,
+        open_or_generate_task("public", options, seed=seed, model="network") as task,
     ):
         hold_out = choose_hold_out(options, seed)
         parts = [*TableSource(task, open_named_tables(options), replace(hold_out, share=0))]
@@ -203,11 +203,12 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
 
 
 def own_score(table: PublicTable, path: Path, seed: int, **options: Any) -> float:
-    """Return the score of a federation with the task that Edgetrain generates, and these options of a run."""
+    """Return the score of a federation with the network that Edgetrain generates, and these options of a run."""
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         result = edgetrain.simulate(
             "public",
             data=edgetrain.DataOptions(csv=path, **table.options),
+            model="network",
             seed=seed,
             progress=False,
             baselines=False,

@@ -88,7 +88,7 @@ def divide_rows(file: Path, about: Rows, seed: int) -> Divided:
     rows[~is_aside].to_csv(file.name, index=False)
     rows[is_aside].drop(columns=about.label).to_csv("aside.csv", index=False)
     options = {"data": file.name, "label_column": about.label, "ignore_column": [*about.ignored] or None}
-    return Divided(options | {"clients": CLIENTS}, Path("aside.csv"), rows[about.label][is_aside])
+    return Divided(options | {"clients": CLIENTS, "model": "network"}, Path("aside.csv"), rows[about.label][is_aside])
 
 
 def divide_files(folder: Path, about: Files, seed: int) -> Divided:

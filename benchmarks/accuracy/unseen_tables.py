@@ -80,7 +80,6 @@ def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed
 
     Only its last round is used, so the test rows choose nothing.
     """
-    options: dict[str, Any] = {"model": "trees"} if model == "trees" else {}
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         result = edgetrain.simulate(
             "unseen",
@@ -92,7 +91,7 @@ def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed
             processes=1,
             progress=False,
             baselines=False,
-            **options,
+            model=model,
         )
         answers = result.predict(test.drop(columns=table.label))
     truth = test[table.label].to_numpy()

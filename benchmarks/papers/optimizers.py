@@ -43,7 +43,8 @@ def _people() -> dict[str, Any]:
     is_held_out = rows.groupby("user").cumcount() % 5 == 0
     train = rows[~is_held_out]
     validation = rows[is_held_out].drop(columns="user")
-    return {"task": "activities", "data": train, "test": validation, "client_column": "user", "label_column": "class"}
+    columns = {"client_column": "user", "label_column": "class"}
+    return {"task": "activities", "model": "network", "data": train, "test": validation, **columns}
 
 
 def _writers() -> dict[str, Any]:

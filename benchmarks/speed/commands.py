@@ -45,8 +45,8 @@ def list_jobs(scratch: Path, tables: Path | None, hapt: Path | None) -> Iterator
     """Yield the jobs, each after writing its input."""
     if tables is not None:
         houses = tables.absolute() / "houses/houses.csv"
-        yield describe_training("houses, network", houses, "zipcode", "price")
-        yield describe_training("houses, trees", houses, "zipcode", "price", "--model", "trees")
+        yield describe_training("houses, network", houses, "zipcode", "price", "--model", "network")
+        yield describe_training("houses, trees", houses, "zipcode", "price")
         header, *rows = houses.read_text().splitlines()
         new = scratch / "new.csv"
         new.write_text("\n".join([header, *np.random.default_rng(0).choice(rows, PREDICTED_ROWS)]))
@@ -60,7 +60,7 @@ def list_jobs(scratch: Path, tables: Path | None, hapt: Path | None) -> Iterator
     for count, clients in GENERATED:
         write_table(file := scratch / "generated.csv", count, clients)
         yield describe_training(
-            f"{count:,} rows at {clients} clients, trees", file, "client", "label", "--model", "trees"
+            f"{count:,} rows at {clients} clients, trees", file, "client", "label"
         )
 
 

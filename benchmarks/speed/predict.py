@@ -95,7 +95,7 @@ def main() -> None:
     results = []
     with tempfile.TemporaryDirectory() as scratch, deployed_cloud(Path(scratch)) as cloud, chdir(scratch):
         deployment = Deployment(lambda: cloud.connection, SILENT)
-        deployment.import_data(TASK, data=rows, label_column="fails", clients=2)
+        deployment.import_data(TASK, data=rows, label_column="fails", clients=2, model="network")
         deployment.federate(TASK, rounds=1).wait()
         deployment.models.promote(TASK)
         for task in (TASK, "objects"):

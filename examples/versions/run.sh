@@ -4,7 +4,7 @@ set -ex
 cd "$(dirname "$0")"
 python collect.py 1
 edgetrain up --detach --no-web
-edgetrain data import --task wear --csv plants --label-column state --model trees
+edgetrain data import --task wear --csv plants --label-column state
 edgetrain federate --task wear --rounds 4 --promote
 edgetrain devices enrol pump-7 | EDGETRAIN_DEVICE_DIR=pump-7 sh
 edgetrain models rollout wear 1

@@ -34,9 +34,9 @@ PRIVATE = f"--task new --csv data --example-epsilon 3 {bound('ax ay', 4)} {bound
 EXERCISES = "0,1,2,3,4,5,6"
 #: A name begins with its kind of input. The comments have the measured scores.
 CASES = {
-    "tables-network": Case(real_data.write_digit_table, "--task new --csv data", 0.95),  # 0.970
-    "tables-number": Case(real_data.write_diabetes, "--task new --csv data", 0.47),  # 0.515
-    "tables-trees": Case(real_data.write_digit_table, "--task new --csv data --model trees", 0.94),  # 0.960
+    "tables-network": Case(real_data.write_digit_table, "--task new --csv data --model network", 0.95),  # 0.970
+    "tables-number": Case(real_data.write_diabetes, "--task new --csv data --model network", 0.47),  # 0.515
+    "tables-trees": Case(real_data.write_digit_table, "--task new --csv data", 0.94),  # 0.960
     "arrays": Case(real_data.write_digit_arrays, "--task digits --npz data", 0.96),  # 0.979
     "images": Case(real_data.write_photographs, "--task new --images data", 0.93),  # 0.970
     "logs": Case(real_data.write_exercises, "--task new --csv data --window 2.56s", 0.81),  # 0.859

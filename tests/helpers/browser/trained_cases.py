@@ -61,7 +61,7 @@ def of_table(name, folder, rows, label, **more):
     test = rows[is_test].drop(columns=more.get("client_column", []))
     (folder / "new").mkdir()
     test.drop(columns=label).iloc[:, ::-1].to_csv(file := folder / "new" / "rows.csv", index=False)
-    return Case(name, {"data": rows[~is_test], "test": test, "label_column": label, **more}, [file])
+    return Case(name, {"data": rows[~is_test], "test": test, "label_column": label, "model": "network", **more}, [file])
 
 
 def machines(name, folder):

@@ -37,7 +37,7 @@ def run(line: str) -> str:
 
 def test_from_a_simulation_to_the_endpoint_a_device_and_further_training(deployment):
     options = {"baselines": False, "processes": 1, "progress": False}
-    simulated = edgetrain.simulate("kept_pumps", rounds=2, save="trial", **DATA, **options)
+    simulated = edgetrain.simulate("kept_pumps", model="network", rounds=2, save="trial", **DATA, **options)
     expected = simulated.predict(NEW).values
     Path("kept_pumps.py").rename("away.txt")
     assert "kept_pumps version 1 (simulation kept_pumps-" in run("models import-pretrained trial")

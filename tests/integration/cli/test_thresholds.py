@@ -94,7 +94,7 @@ def test_from_the_table_to_a_live_version_with_another_threshold(deployment):
 
 
 def test_class_weights_get_their_warning_and_a_central_version_gets_thresholds(deployment):
-    file = write_task("weighted", 'class_weight = {"fails": 20}')
+    file = write_task("weighted", 'class_weight = {"fails": 20}', "--model", "network")
     trained = " ".join(run("train", "--task", file, "--epochs", "3").split())
     assert 'its probabilities of "fails" are too high' in trained
     assert re.search(r'`class_thresholds = \{"fails": 0\.0\d+\}`', trained)

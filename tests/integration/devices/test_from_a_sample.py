@@ -89,7 +89,7 @@ def test_wisdm_on_devices_is_within_two_points_of_its_import(request, tmp_path, 
             stack.enter_context(device.training("wisdm", "--every", "1"))
         operator.federate("wisdm.py", devices=3).wait()
     answers = {"devices": operator.models.predict("wisdm", test, version=1)}
-    for name, model in (("forest", "trees"), ("network", None)):
+    for name, model in (("forest", "trees"), ("network", "network")):
         result = edgetrain.simulate(name, data=parts, label_column="activity", model=model, baselines=False)
         answers[name] = result.predict(test)
     scores = {name: (test.activity == [*found.classes]).mean() for name, found in answers.items()}

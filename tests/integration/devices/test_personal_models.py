@@ -64,7 +64,7 @@ def import_pumps(task, options=""):
 def test_trees_through_roll_outs_more_examples_a_kill_and_a_rollback(operator, enrol):
     task = "own-trees"
     device = enrol("own-pump")
-    import_pumps(task, "--model trees")
+    import_pumps(task)
     operate(f"federate --task {task} --rounds 12")
     operator.models.rollout(task, 1)
     write_examples(device.images, 6)
@@ -109,7 +109,7 @@ def test_trees_through_roll_outs_more_examples_a_kill_and_a_rollback(operator, e
 def test_a_network_from_a_run_or_a_central_training(operator, enrol, training):
     task = f"own-{training.split()[0]}"
     device = enrol(task)
-    import_pumps(task)
+    import_pumps(task, "--model network")
     operate(f"{training} --task {task}")
     operator.models.rollout(task, 1)
     write_examples(device.images, 400)

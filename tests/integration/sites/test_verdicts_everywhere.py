@@ -96,7 +96,7 @@ def test_the_figures_are_the_same_by_every_entrance(cloud_dir: Path, tmp_path: P
         operator = edgetrain.connect(data_dir=cloud_dir, progress=False)
         if task == "linear":
             Path(file).write_text(TRAINER)
-        operator.import_data(task, data=data)
+        operator.import_data(task, data=data, model="network" if data.csv else None)
         if task == "shapes":  # sites count classes only for a metric that needs that
             Path(file).write_text(Path(file).read_text() + '\nmetrics = ("accuracy", "balanced_accuracy")\n')
             operator.import_data(file, data=data)
@@ -131,7 +131,7 @@ def test_the_figures_are_the_same_by_every_entrance(cloud_dir: Path, tmp_path: P
     [
         (
             "--csv one.csv --clients 3 --alpha 0.5 --label-column kind --ignore-column x0 --missing=-999 "
-            "--test-share 0.25 --seed 4"
+            "--test-share 0.25 --seed 4 --model network"
         ),
         "--images classes --clients 2",
     ],

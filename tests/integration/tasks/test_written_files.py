@@ -57,7 +57,7 @@ def write_meter(folder):
 #: A generated task's name -> the format of its data, their writer, further data options, and `--model`.
 GENERATED = {
     "tables_classes": ("csv", write_table, {"text_column": ["remark"]}, None),
-    "tables_numbers": ("csv", write_table, {"label_column": "wear"}, None),
+    "tables_numbers": ("csv", write_table, {"label_column": "wear"}, "network"),
     "tables_trees": ("csv", write_table, {}, "trees"),
     "logs_motion": ("csv", data_kinds.logs, {"window": "1s"}, None),
     "logs_forecast": ("csv", write_meter, {"ahead": "1h", "label_column": "kwh"}, None),
