@@ -252,6 +252,7 @@ def _show_training(document: "TrainingDocument") -> None:
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     """Train in this process for `--local`, and print the result. Nothing is published."""
     from edgetrain.common.phases import showing_progress
+    from edgetrain.contracts.learners import Trees
     from edgetrain.datasets.sources import ClientSource
     from edgetrain.inputs.tables.parsed_files import keep_parsed_files
     from edgetrain.models.evaluation.verdicts import verdict_of
@@ -259,6 +260,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     from edgetrain.sdk.simulation.local_trainings import LocalVersion
     from edgetrain.sdk.tasks.growth_advice import TaskData
     from edgetrain.sdk.tasks.proposals import open_or_generate_task
+    from edgetrain.server.validation.learners import refuse_central_training
 
     make_importable()  # `training_jobs` belongs to the application's folder, not to the installed package
     from training_jobs.local import train_locally
@@ -270,6 +272,8 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         open_or_generate_task(task, options, console, model=settings["model"], network_reason=CENTRAL) as chosen,
     ):
         name = chosen.name  # `task` may be a file
+        if isinstance(chosen.learner, Trees):  # they have no network that the job could train
+            refuse_central_training(name, chosen.learner)
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         # Anything else is a split of the task's own data over clients, which central training does not need.
         source = data if isinstance(data, ClientSource) else None

@@ -87,8 +87,9 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
     if is_model(given.task) or given.label_columns:
         return None
     if is_new_task(given.task):
-        # Other arrays, such as images, get no task. Their name is then reported as unknown.
-        if given.model is None and not all(is_named(x) or getattr(x, "ndim", 2) == 2 for x, *_ in pairs):
+        is_table = all(is_named(x) or getattr(x, "ndim", 2) == 2 for x, *_ in pairs)
+        # Other arrays, such as images, get no task. Nor does a file's name, which is probably a misspelt one.
+        if given.model is None and (not is_table or str(given.task).endswith(".py")):
             return None
         # `Task.label_column` is the default name.
         return given.options.label_column or Task.label_column

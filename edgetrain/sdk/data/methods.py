@@ -14,6 +14,7 @@ text that a user would type. A data set's *index* lists its files: one for each 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
@@ -140,14 +141,14 @@ class DataMethods:
         # This returns the columns of a task's last import, by the task's name. A new import of tables keeps their
         # order.
         parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
+        given = gather_arguments(**parameters, **options)
         # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
-        if is_new:
+        if is_new and (given.data is not None or given.options.given()):
             # Versions, schedules and devices may depend on the network of a task whose file is generated again.
             deployed = find_current_spec(session.federation.models, Path(str(task)).stem)
             if deployed is not None and not deployed.is_standalone:
-                parameters["network_reason"] = "the deployed task has one (use --model trees to change it)"
-        given = gather_arguments(**parameters, **options)
+                given = replace(given, network_reason="the deployed task has one (use --model trees to change it)")
         # During the import, a table that is read twice is parsed only once. Afterwards, the global random generators
         # are restored for the caller's code. `task_and_data` yields the `Task` and its clients' examples.
         with (

@@ -145,6 +145,7 @@ def test_the_description_is_that_of_all_tables_together(world: World):
 
 def test_sites_give_the_model_and_the_metrics_of_a_simulation(world: World):
     same_as_simulated(world, "tumours", LABEL)
+    assert "def model():" in (world.folder / "tumours.py").read_text(), "the sites share no sums"
     assert (
         not world.account("north")
         .client("stepfunctions")

@@ -33,15 +33,16 @@ class Case(NamedTuple):
 
 
 NETWORK = {"rounds": 1}
+TABLE_NETWORK = {"model": "network", **NETWORK}
 TREES = {"model": "trees", "rounds": 4}
 RECORDINGS = frozenset({"recordings"})
 IMAGES = partial(planted.write_classes, planted.encode_image, "png")
 SOUNDS = partial(planted.write_classes, planted.encode_sound, "wav")
 CASES = {
-    "network": Case("tables", planted.write_table, {}, NETWORK),
+    "network": Case("tables", planted.write_table, {}, TABLE_NETWORK),
     "trees": Case("tables", planted.write_table, {}, TREES, formats=("onnx",), learner="trees"),
     "text": Case("tables", planted.write_table, {"text_column": "remark"}, NETWORK, formats=("keras",)),
-    "personal-network": Case("tables", planted.write_own_rule, {}, {**NETWORK, "personal": True}, formats=()),
+    "personal-network": Case("tables", planted.write_own_rule, {}, {**TABLE_NETWORK, "personal": True}, formats=()),
     "personal-trees": Case(
         "tables", planted.write_own_rule, {}, {**TREES, "personal": True}, formats=(), learner="trees"
     ),

@@ -141,14 +141,14 @@ def stones(tmp_path, monkeypatch):
     return ("data", "import", "--task", "stones", "--csv", str(tables))
 
 
-@pytest.mark.tensorflow
 def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
     outcome = edgetrain_(*stones, "--json", "--verbose")
     assert outcome.document["examples_per_label"].keys() == {"flint", "marble"}
     for result in (
         "The label column is sort",
         "It contains 2 classes, because it has words.",
-        "def model():",
+        "The model is boosted trees",
+        "learner = Trees(",
     ):
         assert result in outcome.stderr
     before = Path("stones.py").read_text()

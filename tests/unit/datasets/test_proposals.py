@@ -346,9 +346,8 @@ def test_a_network_has_true_probabilities_although_clients_have_other_shares_of_
     fails = rng.random(len(x)) < true
     table = pd.DataFrame(x).add_prefix("x").assign(state=np.where(fails, "fails", "works"))
     table[:3_000].to_csv("old.csv", index=False)
-    result = edgetrain.simulate(
-        "pumps", data="old.csv", label_column="state", clients=5, alpha=0.5, baselines=False, processes=1
-    )
+    data = {"data": "old.csv", "label_column": "state", "clients": 5, "alpha": 0.5}
+    result = edgetrain.simulate("pumps", model="network", **data, baselines=False, processes=1)
     answers = result.predict(table[3_000:])
     pooled = LogisticRegression().fit(x[:3_000], fails[:3_000]).predict_proba(x[3_000:])[:, 1]
     weighted = LogisticRegression(class_weight="balanced").fit(x[:3_000], fails[:3_000]).predict(x[3_000:])

@@ -118,10 +118,8 @@ def publish(folder, monkeypatch, options, given):
     programs = ProgramCache()
     federation = replace(wrap_as_federation(stores), executions=MemoryExecutions())
     seen = {}
-    with task_and_data(gather_arguments(task="pay", data=DataOptions(csv="people", **options)), SILENT) as (
-        task,
-        source,
-    ):
+    arguments = gather_arguments(task="pay", data=DataOptions(csv="people", **options), model="network")
+    with task_and_data(arguments, SILENT) as (task, source):
         import_task(federation, task, source, progress=lambda _: None)
     api = Api(versions=stores.models, federation=replace(federation, models=FakeVersions()))
 

@@ -64,7 +64,7 @@ def test_trees_need_nothing_else_unless_an_earlier_release_has_stored_them(store
 
 @pytest.mark.tensorflow
 def test_a_network_needs_the_shared_models_folder(store):
-    wanted = train(store, "prices")
+    wanted = train(store, "prices", model="network")
     with pytest.raises(UsageError, match=r"models download.*--shared"):
         answer(store, "prices")
     assert np.array_equal(answer(store, "prices", "prices"), wanted)

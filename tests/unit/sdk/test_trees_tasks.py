@@ -1,4 +1,4 @@
-"""`--model trees`: its file, its `model.tflite`, and a forest in a changed task."""
+"""A task with trees: its file, its `model.tflite`, and a forest in a changed task."""
 
 from pathlib import Path
 
@@ -224,36 +224,35 @@ def test_trees_get_thresholds_for_the_class_weights_of_an_earlier_file(edit, thr
     rows, y = draw_rows()
     frames = {"all": rows.assign(state=np.where(y > 1, "worn", "ok"))}
     options = edgetrain.DataOptions(label_column="state")
-    with open_or_generate_task("wear", options, frames=frames), Path("wear.py").open("a") as file:
+    with open_or_generate_task("wear", options, frames=frames, model="network"), Path("wear.py").open("a") as file:
         file.write(f"{edit}\n")
     said = []
     with open_or_generate_task("wear_trees", options, Notes(said.append), frames, model="trees") as task:
         assert (task.class_weight, task.class_thresholds) == (None, thresholds)
-    assert (
-        "The trees get `class_thresholds` for the `class_weight` of wear, so that their probabilities are true." in said
-    )
+    note = "The new task gets `class_thresholds` for the `class_weight` of wear, so that its probabilities are true."
+    assert note in said
 
 
 @pytest.mark.tensorflow
 @pytest.mark.parametrize(
-    ("options", "model", "is_named"),
+    ("options", "model", "words"),
     [
-        ({}, None, True),
-        ({}, "trees", False),
-        ({"text_column": "remark"}, None, False),
-        ({"bounds": {"size": (0, 50)}, "classes": ["ok", "worn"]}, None, False),
+        ({}, None, "boosted trees (use --model network to change it)"),
+        ({}, "trees", "boosted trees, as --model says"),
+        ({"text_column": "remark"}, None, "a network, because there is free text"),
+        ({"bounds": {"size": (0, 50)}, "classes": ["ok", "worn"]}, None, "a network, which private runs need"),
     ],
 )
-def test_a_new_network_names_trees_once_where_they_suit(options, model, is_named):
+def test_only_a_new_task_names_its_model(options, model, words):
     states = ["ok", "worn"] * 25
     frames = {"all": pd.DataFrame({"size": np.arange(50) * 7 % 50 / 2, "remark": "it hums", "state": states})}
     frames["all"].loc[::3, "remark"] = "it rattles a lot"
     given = edgetrain.DataOptions(label_column="state", **options)
     said = []
     for _ in range(2):
-        with open_or_generate_task("wear", given, Notes(said.append), frames, model=model):
-            pass
-    assert " ".join(said).count("try `--task wear_trees --model trees`") == is_named
+        with open_or_generate_task("wear", given, Notes(said.append), frames, model=model) as task:
+            assert (task.learner is not None) == words.startswith("boosted trees")
+    assert " ".join(said).count(f"The model is {words}") == 1
 
 
 def test_a_mean_between_two_roundings_does_not_depend_on_the_division():

@@ -167,8 +167,8 @@ def test_columns_that_differ_between_sites(tmp_path):
         "The column age is left out, because only 1 of 2 sites have it.",
         "The column pressure is left out, because its kind or its unit differs between the sites.",
         "The column weight is left out, because its kind or its unit differs between the sites.",
-        "The model is a network. Boosted trees often learn more from a table, in less time: "
-        "try `--model trees` for another task, if the sites may share sums.",
+        "The model is a network, because not all sites may share `sums` "
+        "(with --model trees, their owners are asked for them).",
     ]
 
 
@@ -480,6 +480,27 @@ def test_without_a_limit_the_task_is_that_of_an_import(tmp_path, label, learn):
     pooled = write_files(tmp_path / "all", {f"{at}.csv": frame.to_csv(index=False) for at, frame in enumerate(frames)})
     source, _ = propose_task_source(described(sites(tmp_path, *frames)), label, learn)
     assert source == task_source(survey_tables(tables_in(pooled, label), learn))
+
+
+@pytest.mark.parametrize(
+    ("shared", "named", "has_trees"),
+    [
+        ((True, True), None, True),
+        ((True, False), None, False),
+        ((True, True), "network", False),
+        ((False, False), "trees", True),
+    ],
+)
+def test_a_described_task_has_trees_if_all_sites_share_sums(tmp_path, shared, named, has_trees):
+    folders = sites(tmp_path, patients(), patients(seed=1))
+    said = [
+        columns_of(folder, USUAL, 10).model_copy(update={"shares_sums": shares})
+        for folder, shares in zip(folders, shared, strict=True)
+    ]
+    description = describe(lambda: said, lambda question: sum(tally_of(one, USUAL, question, 10) for one in folders))
+    reasons = write_task(description, tmp_path / "ward.py", "outcome", None, named)
+    assert ("learner = Trees(" in (tmp_path / "ward.py").read_text()) == has_trees
+    assert any("`sums`" in reason for reason in reasons) == (not all(shared))
 
 
 def test_trees_train_on_a_described_task(tmp_path):

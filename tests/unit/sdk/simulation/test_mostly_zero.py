@@ -42,7 +42,7 @@ def simulate(data, **options):
     return edgetrain.simulate("claims", data=data, label_column="claims", **QUICK, **options)
 
 
-@pytest.mark.parametrize("model", ["trees", pytest.param(None, marks=pytest.mark.tensorflow)])
+@pytest.mark.parametrize("model", ["trees", pytest.param("network", marks=pytest.mark.tensorflow)])
 def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     result = simulate(policies(12_000, 0), learn="numbers", model=model, rounds=20)
     found = result.verdict.assessment
@@ -60,7 +60,7 @@ def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
         one.name: new[one.name].to_numpy(np.float32 if "float" in one.type else None) for one in session.get_inputs()
     }
     np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=1e-4)
-    if model is None:
+    if model == "network":
         np.testing.assert_allclose(result.keras_model()(new.to_numpy(np.float32))[:, 0], answers, atol=1e-4)
 
 

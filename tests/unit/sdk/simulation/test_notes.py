@@ -38,6 +38,6 @@ def test_a_weak_network_names_the_columns_that_it_has_left_out(tmp_path):
     shops = np.random.default_rng(0).integers(150, size=600)
     frame = pd.DataFrame({"heat": X[:, 0], "shop": [f"s{at}x" for at in shops], "fails": shops % 2})
     for _ in ("generated", "existing"):
-        said = simulate(tmp_path / "shops.py", data=frame, label_column="fails", rounds=1)[1]
+        said = simulate(tmp_path / "shops.py", data=frame, label_column="fails", model="network", rounds=1)[1]
         assert "The network does not see shop, because of too many categories" in said
         assert "keep_column=" in said.splitlines()[-1]

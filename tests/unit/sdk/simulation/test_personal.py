@@ -216,7 +216,7 @@ def test_a_private_run_measures_no_personal_model_and_says_that_epsilon_does_not
 
 @pytest.mark.tensorflow
 def test_the_other_rows_of_a_network_do_not_depend_on_personal(simulate):
-    plain, found = (simulate(model=None, rounds=3, personal=personal).baselines for personal in (None, True))
+    plain, found = (simulate(model="network", rounds=3, personal=personal).baselines for personal in (None, True))
     assert (found.pooled, found.alone, found.new_client) == (plain.pooled, plain.alone, plain.new_client)
     assert found.personal.outcome == "better"
 

@@ -34,7 +34,7 @@ def simulate(data, task="prices", **options):
 NEW = pd.DataFrame({"size": np.linspace(-3, 9, 50), "quality": 0.0})
 
 
-@pytest.mark.parametrize("model", ["trees", pytest.param(None, marks=pytest.mark.tensorflow)])
+@pytest.mark.parametrize("model", ["trees", pytest.param("network", marks=pytest.mark.tensorflow)])
 def test_no_form_of_the_model_answers_below_zero(tmp_path, model):
     result = simulate(make_lots(600, 0), model=model, rounds=8)
     answers = np.ravel(result.predict(NEW))
@@ -46,7 +46,7 @@ def test_no_form_of_the_model_answers_below_zero(tmp_path, model):
     inputs = {name: NEW[name].to_numpy() for name in NEW}
     np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=0.01)
     np.testing.assert_allclose(answers_of((folder / "model.tflite").read_bytes(), x).ravel(), answers, atol=0.01)
-    if model is None:
+    if model == "network":
         np.testing.assert_allclose(result.keras_model()(x)[:, 0], answers, atol=0.01)
         # Trees that are generated from the network's file keep its bound.
         simulate(make_lots(600, 0), "prices_trees", model="trees", rounds=2)
