@@ -68,7 +68,8 @@ LEARNERS: Final = {
     "TV16": describe_table("TV16/TV16.csv", "state", "votetrump", "uid"),
 }
 SETS: Final = LEARNERS | {
-    f"{name} (network)": LEARNERS[name]._replace(model="network", is_network=True) for name in ("wisdm", "houses", "voices")
+    f"{name} (network)": LEARNERS[name]._replace(model="network", is_network=True)
+    for name in ("wisdm", "houses", "voices")
 }
 
 

@@ -59,9 +59,7 @@ def list_jobs(scratch: Path, tables: Path | None, hapt: Path | None) -> Iterator
         )
     for count, clients in GENERATED:
         write_table(file := scratch / "generated.csv", count, clients)
-        yield describe_training(
-            f"{count:,} rows at {clients} clients, trees", file, "client", "label"
-        )
+        yield describe_training(f"{count:,} rows at {clients} clients, trees", file, "client", "label")
 
 
 def describe_training(name: str, file: Path, client: str, label: str, *options: str) -> Job:

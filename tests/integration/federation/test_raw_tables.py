@@ -45,7 +45,9 @@ def place(tmp_path_factory):
     with chdir(folder := tmp_path_factory.mktemp("wards")):
         PATIENTS.to_csv("all.csv", index=False)
         data = edgetrain.DataOptions(csv="all.csv", client_column="ward", label_column="risk", test_last=True)
-        return folder, edgetrain.simulate("wards", model="network", data=data, folder="out", progress=False, processes=1)
+        return folder, edgetrain.simulate(
+            "wards", model="network", data=data, folder="out", progress=False, processes=1
+        )
 
 
 def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
