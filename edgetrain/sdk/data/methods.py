@@ -107,7 +107,7 @@ class DataMethods:
             time_column: The column with the times of logs.
             sensors: For a new task: the sensors that make one log.
             labels_from: Where the class of each image, sound or log is.
-            model: One of the task's models, or the kind of model for a new task.
+            model: One of the task's models, or the kind of model for a new task, such as `network` for a table.
             seed: The seed of the division and of the test set.
             afresh: Draw a new test set, whichever sides the examples had. Earlier versions may then not be comparable.
             **options: Further options of `DataOptions`, such as `test_last` and `ignore_column`.
