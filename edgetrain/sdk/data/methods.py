@@ -12,6 +12,7 @@ text that a user would type. A data set's *index* lists its files: one for each 
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -106,7 +107,7 @@ class DataMethods:
             time_column: The column with the times of logs.
             sensors: For a new task: the sensors that make one log.
             labels_from: Where the class of each image, sound or log is.
-            model: One of the task's models, or the kind of model for a new task.
+            model: One of the task's models, or the kind of model for a new task, such as `network` for a table.
             seed: The seed of the division and of the test set.
             afresh: Draw a new test set, whichever sides the examples had. Earlier versions may then not be comparable.
             **options: Further options of `DataOptions`, such as `test_last` and `ignore_column`.
@@ -125,6 +126,7 @@ class DataMethods:
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task, list_import_notes
         from edgetrain.sdk.tasks.growth_advice import TaskData
+        from edgetrain.server.state.current_task import find_current_spec
         from edgetrain.storage.base import read_record
 
         # `locals()` has this method's parameters, of which those that describe the task and the data are taken.
@@ -142,6 +144,11 @@ class DataMethods:
         given = gather_arguments(**parameters, **options)
         # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
+        if is_new and (given.data is not None or given.options.given()):
+            # Versions, schedules and devices may depend on the network of a task whose file is generated again.
+            deployed = find_current_spec(session.federation.models, Path(str(task)).stem)
+            if deployed is not None and not deployed.is_standalone:
+                given = replace(given, network_reason="the deployed task has one (use --model trees to change it)")
         # During the import, a table that is read twice is parsed only once. Afterwards, the global random generators
         # are restored for the caller's code. `task_and_data` yields the `Task` and its clients' examples.
         with (

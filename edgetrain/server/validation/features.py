@@ -43,16 +43,20 @@ class Draft:
 
 @dataclass(frozen=True)
 class Feature:
-    """Something that a run may have. `name` is its name in the manual, and `is_in` is truthy for a run that has it."""
+    """Something that a run may have. `name` is its name in the manual, and `is_in` is truthy for a run that has it.
+
+    `field` is set if the feature is a whole field of the run's input.
+    """
 
     name: str
     is_in: Callable[[Draft], object]
+    field: str | None = None
 
 
 def field_feature(field: str) -> Feature:
     """Return the feature of runs whose input has this field with a value other than None, False, 0 or ()."""
     # The tuple also covers 0, which equals False.
-    return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()))
+    return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()), field)
 
 
 def client_feature(field: str) -> Feature:
@@ -94,6 +98,7 @@ DEPLOYED_TRAINER: Final = Feature(
     "a trainer, outside simulations", lambda run: run.place == "deployment" and TRAINER.is_in(run)
 )
 LEARNER: Final = task_feature("a learner, such as trees", lambda spec: spec.learner)
+TREES: Final = task_feature("trees", lambda spec: spec.is_standalone)
 # These are the first rounds of a run with DP-SGD, which measure how to centre and scale the inputs and labels.
 SCALING: Final = Feature(
     "`example_privacy.scaling_rounds`",

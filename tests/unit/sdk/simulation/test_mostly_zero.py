@@ -7,7 +7,7 @@ import pytest
 import edgetrain
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.propose import propose_from_bounds
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
@@ -42,7 +42,7 @@ def simulate(data, **options):
     return edgetrain.simulate("claims", data=data, label_column="claims", **QUICK, **options)
 
 
-@pytest.mark.parametrize("model", ["trees", pytest.param(None, marks=pytest.mark.tensorflow)])
+@pytest.mark.parametrize("model", ["trees", pytest.param("network", marks=pytest.mark.tensorflow)])
 def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
     result = simulate(policies(12_000, 0), learn="numbers", model=model, rounds=20)
     found = result.verdict.assessment
@@ -60,7 +60,7 @@ def test_counts_are_judged_by_their_mean_and_no_form_answers_below_zero(model):
         one.name: new[one.name].to_numpy(np.float32 if "float" in one.type else None) for one in session.get_inputs()
     }
     np.testing.assert_allclose(session.run(None, inputs)[0].ravel(), answers, atol=1e-4)
-    if model is None:
+    if model == "network":
         np.testing.assert_allclose(result.keras_model()(new.to_numpy(np.float32))[:, 0], answers, atol=1e-4)
 
 
@@ -86,7 +86,7 @@ def test_amounts_with_refunds_may_be_negative(tmp_path):
 
 @pytest.mark.parametrize(("bounds", "may_be_zero"), [("0:5", True), ("1:5", False), ("-5:5", False)])
 def test_bounds_from_zero_may_be_those_of_counts(bounds, may_be_zero):
-    source = source_from_bounds(DataOptions(label_column="claims", bounds=["age=18:90", f"claims={bounds}"]))
+    source = propose_from_bounds(DataOptions(label_column="claims", bounds=["age=18:90", f"claims={bounds}"])).source
     assert (RMSE in source) == may_be_zero
     assert ("non_negative = True" in source) == (not bounds.startswith("-"))
 
