@@ -187,6 +187,8 @@ class RunRecord(Contract):
     divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)
     #: True if whole clients are the test set, and each of them is in one of these halves.
     divides_test_clients: bool = Field(default=False, exclude_if=lambda divides: not divides)
+    #: True if the run publishes an earlier round after a decline. Runs of earlier releases never do.
+    may_go_back: bool = Field(default=False, exclude_if=lambda may: not may)
 
     @property
     def trains_at_owners(self) -> bool:
@@ -197,6 +199,17 @@ class RunRecord(Contract):
     def is_reported(self) -> bool:
         """Return whether sites or devices are asked for the metrics of the run's models."""
         return self.input.sites_report or self.devices_report
+
+    @property
+    def allows_going_back(self) -> bool:
+        """Return whether a run of this kind can publish an earlier round, whatever its `keep` says."""
+        # No epsilon covers the choice, and with a personalising strategy, clients keep only the last round's models.
+        return not self.is_protected and not self.client.is_personal
+
+    @property
+    def could_go_back(self) -> bool:
+        """Return whether only its `keep` `last` stops the run from publishing an earlier round after a decline."""
+        return self.input.keep == "last" and self.allows_going_back
 
     def fill_defaults(self, given: RunInput) -> RunInput:
         """Return an input with its unset fields filled in as they were when this run started.
@@ -214,6 +227,9 @@ class RunRecord(Contract):
         # A run's start raises the default of `max_examples` if an imported client has more examples.
         if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
             filled = filled.model_copy(update={"max_examples": self.input.max_examples})
+        # Earlier releases did not store `keep` `last`, which was their default.
+        if not self.may_go_back and "best" not in (given.keep, self.input.keep):
+            filled = filled.model_copy(update={"keep": self.input.keep})
         # The run's own value is taken if the input agrees with it, or leaves open what had a default.
         has_default_masks = self.learner is not None or self.masks_note is not None
         is_open = has_default_masks and given.secure_aggregation is None

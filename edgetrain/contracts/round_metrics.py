@@ -6,8 +6,10 @@ the last round. Their results come later, so they have their own record, `report
 
 A version's *lineage* is the dictionary in its manifest that says how it was made. A run with `keep` set to `best`
 publishes the round with the best score on validation examples. With `patience`, it also stops after that many rounds
-without a better score or a lower loss. In a *personalised* run, each client also has its own model. A detector reports
-the boxes whose score reaches `min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
+without a better score or a lower loss. A run without `keep` goes back to an earlier round after a `Decline`.
+
+In a *personalised* run, each client also has its own model. A detector reports the boxes whose score reaches
+`min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
 
 `optional` and `exclude_if` leave a field out of the JSON while it has its default, because earlier releases refuse
 fields that they do not know.
@@ -32,6 +34,8 @@ MAX_LISTED: Final = 5
 #: second the run's `patience`, if that has stopped the run.
 CHOSEN_BY: Final = "chosen_by"
 STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
+#: The key of a version's lineage with the `Decline` after which its run has gone back.
+DECLINE: Final = "decline"
 
 
 class ClientEvaluation(Contract):
@@ -96,6 +100,18 @@ class BestRound(Contract):
         return patience is not None and (self.stalled_rounds or 0) >= patience
 
 
+class Decline(Contract):
+    """A model has become worse since `round`: its test `metric` has gone from `value` to `last_value`."""
+
+    round: RoundNumber
+    metric: str
+    value: float
+    last_value: float
+    is_steady: bool = Field(description="Whether it is a lasting trend. Otherwise that round was clearly better.")
+    min_score: float | None = optional("For a detector: that round's threshold, chosen on the validation images.")
+    doubt_score: float | None = optional()
+
+
 class ThresholdChange(Contract):
     """The decision thresholds with which a run measures from `round` on, in place of those of its start."""
 
@@ -130,6 +146,13 @@ class RoundChoice(NamedTuple):
     patience: int | None = None
     #: The round's test metrics, if other thresholds have outdated those in its record. A lineage lacks them.
     metrics: Mapping[str, float] | None = None
+    #: Set if the run has gone back to the round. Otherwise validation examples have chosen it.
+    decline: Decline | None = None
+
+    @classmethod
+    def after(cls, decline: Decline, rounds: int) -> Self:
+        """Return the choice of a run that has gone back after `rounds` rounds."""
+        return cls(decline.round, rounds, decline.metric, decline=decline)
 
     @classmethod
     def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
@@ -137,12 +160,16 @@ class RoundChoice(NamedTuple):
 
         Returns None if the run has simply published its last round.
         """
+        if DECLINE in lineage:
+            return cls.after(Decline.model_validate(lineage[DECLINE]), rounds)
         if lineage.get("keep") != "best":
             return None
         return cls(lineage["round"], rounds, lineage.get(CHOSEN_BY), lineage.get(STOPPED_BY_PATIENCE))
 
     def to_lineage(self) -> dict[str, Any]:
         """Return the entries that record this choice in a version's lineage. The caller adds `round`."""
+        if self.decline is not None:
+            return {DECLINE: self.decline.model_dump(mode="json", exclude={"min_score", "doubt_score"})}
         stop = {} if self.patience is None else {STOPPED_BY_PATIENCE: self.patience}
         return {"keep": "best", CHOSEN_BY: self.metric, **stop}
 
@@ -169,6 +196,7 @@ class EvaluatedRound(Contract):
     min_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
     doubt_score: float | None = optional()
     best: BestRound | None = optional("With `keep` `best`: the best round until this one.")
+    decline: Decline | None = optional("If the run ends here, and goes back to an earlier round.")
     importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
@@ -216,11 +244,17 @@ class ReportedRound(Contract):
     personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)
     min_score: float | None = optional()
     doubt_score: float | None = optional()
-    findings: Findings | None = optional("What the score threshold of a run's last detector gives.")
-    assessment: Assessment | None = optional("What the tallies show about a run's last model, if it is no detector.")
+    findings: Findings | None = optional("What a detector's score threshold gives, if it may be published.")
+    assessment: Assessment | None = optional("What the tallies show about another model that may be published.")
     # Sentences on why the figures may not hold for new examples.
     caveats: Caveats = ()
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
+    decline: Decline | None = optional("If the run ends with these metrics, and goes back to an earlier round.")
+
+    @property
+    def testers(self) -> frozenset[str]:
+        """Return the sites or devices whose test examples have given the metrics."""
+        return frozenset((*self.sites, *self.devices))
 
     def remarks(self) -> list[str]:
         """Return a line for each reason why clients were left out of the metrics, and one if there are no metrics."""

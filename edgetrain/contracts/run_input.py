@@ -248,12 +248,9 @@ class RunInput(Contract):
         description="In a run without rounds: measure a private version on the clients' examples, "
         "after which it has no epsilon (docs/privacy.md#measuring-a-private-version).",
     )
-    keep: Literal["last", "best"] = Field(
-        default="last",
-        exclude_if=lambda keep: keep == "last",
-        description=(
-            "The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round)."
-        ),
+    keep: Literal["last", "best"] | None = optional(
+        "The round to publish: the `last`, or the `best` on validation examples. "
+        "Default: the last, unless the model has declined (docs/runs.md#keep-the-best-round)."
     )
     patience: int | None = optional(
         "Stop after this many rounds without a better score or loss on validation examples. `keep` is then `best`.",
@@ -315,8 +312,8 @@ class RunInput(Contract):
         self._default("round_timeout_seconds", self.default_deadline)
         if self.privacy is not None:  # no noise would cover the statistics of normalisation layers
             self._default("norm_statistics", "local")
-        if self.patience is not None:
-            self._default("keep", "best")
+        if self.patience is not None and self.keep is None:
+            object.__setattr__(self, "keep", "best")
         # In a private run, a client's weight must not depend on its number of examples.
         is_uniform = self.privacy is not None or self.counts_clients_alike
         if is_uniform and "weighting" not in self.strategy.model_fields_set:

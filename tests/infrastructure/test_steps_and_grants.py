@@ -30,6 +30,7 @@ from edgetrain.contracts import (
     CheckIn,
     DataIndex,
     DeviceRow,
+    EvaluatedRound,
     FailRunRequest,
     FileEntry,
     InviteDevicesRequest,
@@ -357,7 +358,13 @@ def play(watched: Watched) -> None:
             record_training_counts(watched.stores.runs, RUN, number, build_counts())
     with watched.calls.of("EvaluateModel"):  # a retry finds the reference of an interrupted attempt
         find_training_counts(watched.stores.runs, RUN, 2)
-        record_reference(watched.stores, None, SPEC, run, 2)
+        record_reference(
+            watched.stores,
+            None,
+            SPEC,
+            run,
+            read_record(watched.stores.runs, keys.evaluated_round(RUN, 2), EvaluatedRound),
+        )
     twice(watched, "PublishModel", watched.publish)
     begin_with_a_version(watched)
     measure_a_version(watched)
@@ -422,7 +429,14 @@ def measure_as_detector(watched: Watched) -> None:
     version = version.model_copy(update={"files": (*version.files, entry)})
     with watched.calls.of("EvaluateModel"), fetch_files(kept.models, version, (keys.MODEL_FILE, keys.SPEC_FILE)):
         program = detections()[0]
-        record_detector_quality(kept, watched.sessions, program, program.spec, run, 2)
+        record_detector_quality(
+            kept,
+            watched.sessions,
+            program,
+            program.spec,
+            run,
+            read_record(kept.runs, keys.evaluated_round(RUN, 2), EvaluatedRound),
+        )
         read_base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))
 
 

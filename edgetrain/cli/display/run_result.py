@@ -99,11 +99,12 @@ def closing_words(document: "RunDocument", *, is_simulated: bool = False) -> str
 
 
 def measured_words(document: "RunDocument") -> str | None:
-    """Say on how many examples devices have measured the run's last model, or why it has no metrics.
+    """Say on how many examples devices have measured the run's published model, or why it has no metrics.
 
     Returns None if the metrics are not those of devices, as with a test set in the cloud.
     """
-    last = document.rounds[-1] if document.rounds else None
+    published = document.rounds[: document.model.round]
+    last = published[-1] if published else None
     # `reported` is what sites or devices have measured, whereas `metrics` may also come from the cloud's test set.
     if last is None or last.reported is None:
         return None

@@ -27,10 +27,11 @@ from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.comparison import compare_metrics, explain_chance
+from edgetrain.models.evaluation.declines import Measured, is_clearly_better
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
-from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
+from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, verdict_of
 from edgetrain.notes import has_code
 
 #: The remark for a score that is clearly worse than the published one. `describe_evaluation` adds its ending.
@@ -88,7 +89,8 @@ def describe_evaluation(
         # This is the published score's confidence interval. Without one, the score itself is compared.
         low, high = published.intervals.get(metric, (published_score, published_score))
         # The published score counts as better only if even the worse end of its interval is.
-        if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
+        results = verdict.assessment or verdict.quality
+        if is_clearly_better(results, metric, high if metric_of(metric).is_error else low, metrics[metric]):
             # The model was better on its own test set, so the advice to train it differently is dropped. Only that on
             # classes which the task lacks remains.
             lacking = () if quality is None else list_omission_advice(quality.omissions, spec.task)
@@ -175,7 +177,7 @@ def describe_run_evaluation(
             "measured_by": (*reported.sites, *reported.devices),
             "clients": reported.clients,
             # The run has a single result, so the history can add only the remark on the weakest client.
-            "verdict": add_history(verdict, [reported.metrics], reported.spread, may_keep_best=False),
+            "verdict": add_history(verdict, [Measured(reported.metrics)], reported.spread),
         }
     )
 

@@ -7,7 +7,7 @@ because a model that nearly always gives the same answer can make it perfect.
 from collections.abc import Iterable
 from typing import Final
 
-from edgetrain.common.text.figures import counted, name_metric
+from edgetrain.common.text.figures import counted, format_metric, name_metric
 from edgetrain.contracts.metrics import BASELINES, is_score
 from edgetrain.contracts.round_metrics import RoundChoice
 
@@ -44,7 +44,15 @@ def describe_stop(choice: RoundChoice) -> str | None:
 
 
 def describe_choice(choice: RoundChoice) -> list[str]:
-    """Return the remarks on a run that has published its best round."""
+    """Return the remarks on a run that has chosen the round to publish."""
+    if (decline := choice.decline) is not None:
+        how = "steadily" if decline.is_steady else "clearly"
+        values = (format_metric(decline.metric, value) for value in (decline.value, decline.last_value))
+        return [
+            f"This is round {choice.round} of {choice.rounds}, because the model later became {how} worse: "
+            f"its {name_metric(decline.metric)} went from {' to '.join(values)}.",
+            "The test examples have also chosen that round, so its figures may be slightly too good.",
+        ]
     by_score = "" if choice.metric is None else f" by its {name_metric(choice.metric)}"
     remarks = [f"This is round {choice.round} of {choice.rounds}, the best{by_score} on the validation examples."]
     if (why := describe_stop(choice)) is not None:

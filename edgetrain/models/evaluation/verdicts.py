@@ -12,18 +12,18 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.figures import format_metric, name_metric
-from edgetrain.contracts import Manifest, MetricSpread, ScoredModel, metric_of
+from edgetrain.contracts import Manifest, MetricSpread, ScoredModel
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
-from edgetrain.contracts.metrics import METRICS_DEVIATION, is_score, main_metric
+from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
 from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
-from edgetrain.contracts.results import ModelResults, find_effective
+from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
-from edgetrain.models.evaluation.chance import estimate_chance
+from edgetrain.models.evaluation.declines import Measured, find_decline
 from edgetrain.models.evaluation.detectors import judge_detector
 from edgetrain.models.evaluation.omissions import (
     lead_with_lacking_classes,
@@ -38,11 +38,6 @@ from edgetrain.models.evaluation.probabilities import (
 from edgetrain.models.evaluation.score_notes import describe_choice, explain_score
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
-#: A round is clearly better than another by more than the confidence interval,
-#: or without one by this much (`Metric.worsening`).
-CLEAR_DIFFERENCE: Final = 0.03
-#: It takes this many rounds after the best one to tell a steady decline from chance.
-MIN_DECLINING_ROUNDS: Final = 12
 #: Follows all advice to train a private model again.
 SPENDS_MORE: Final = (
     "Each further run on these data spends more of their privacy budget, "
@@ -233,60 +228,32 @@ def is_private(manifest: Manifest) -> bool:
     return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
 
 
-def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -> bool:
-    """Return whether another value of a metric is better than the judged model's `own` by more than chance explains."""
-    # By how much `own` is worse than `other`: a difference, or for most errors a fraction.
-    gain = metric_of(metric).worsening(own, other)
-    interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
-    if interval is None:
-        effective = find_effective(verdict.assessment or verdict.quality)
-        return gain > max(CLEAR_DIFFERENCE, 0 if effective is None else estimate_chance(effective))
-    low, high = interval
-    return gain > 0 and not low <= other <= high
-
-
-def _has_declined_steadily(metric: str, values: Sequence[float]) -> bool:
-    """Return whether a metric has become steadily worse, given its values from the best round to the last.
-
-    On a small test set, the confidence interval is so wide that it hides such a decline. But all rounds are measured on
-    the same examples, so a lasting trend among them is meaningful within that interval, too.
-    """
-    facts = metric_of(metric)
-    best, *later = values
-    if len(later) < MIN_DECLINING_ROUNDS or facts.worsening(later[-1], best) <= CLEAR_DIFFERENCE:
-        return False
-    # Each round of the last third has to be worse than each round of the first third.
-    third = len(later) // 3
-    worst_early = max(later[:third], key=lambda value: facts.worsening(value, best))
-    return all(facts.worsening(value, worst_early) > 0 for value in later[-third:])
-
-
 def add_history(
     verdict: Verdict | None,
-    history: Sequence[Mapping[str, float]],
+    history: Sequence[Measured],
     spread: Mapping[str, MetricSpread],
     *,
-    may_keep_best: bool,
+    could_go_back: bool = False,
     choice: RoundChoice | None = None,
     has_learner: bool = False,
     is_private: bool = False,
     thresholds_since: int | None = None,
 ) -> Verdict | None:
-    """Add remarks from a run's records to a verdict: its weakest client, and a clearly better round or a decline.
+    """Add remarks from a run's records to a verdict: its weakest client, and the choice of its round or a decline.
 
     Args:
         verdict: the verdict on the run's published model.
-        history: the metrics of each round, from the first to the published one.
+        history: the results of each round, from the first to the published one.
         spread: how the published round's metrics vary over the clients.
-        may_keep_best: whether the advice may suggest `--keep best`.
-        choice: is set if validation examples have chosen the published round.
+        could_go_back: whether only `--keep last` has kept the run from going back to an earlier round.
+        choice: is set if the run has chosen the published round.
         has_learner: whether a learner trained the model, whose learning rate is set in the task's file.
         is_private: whether the run has differential privacy.
         thresholds_since: the round from which the run has measured with other decision thresholds, if it has.
     """
-    if verdict is None or not history or not history[-1]:
+    if verdict is None or not history or not history[-1].metrics:
         return verdict
-    metric = main_metric(history[-1]) if verdict.assessment is None else verdict.assessment.metric
+    metric = main_metric(history[-1].metrics) if verdict.assessment is None else verdict.assessment.metric
     remarks = [*verdict.remarks]
     first = thresholds_since or 1
     if first > 1:
@@ -298,33 +265,24 @@ def add_history(
         )
     if choice is not None:
         return verdict.model_copy(update={"remarks": (*remarks, *describe_choice(choice))})
-    if metric not in history[-1] or not is_score(metric):
+    rounds = {number: one for number, one in enumerate(history, 1) if number >= min(first, len(history))}
+    results = verdict.assessment or verdict.quality
+    decline = find_decline(rounds, metric, lambda: results, trusts_trends=not is_private)
+    if decline is None:
         return verdict.model_copy(update={"remarks": tuple(remarks)})
-    facts = metric_of(metric)
-    last = history[-1][metric]
-    # The round than which the last one is worse by most. In a tie, the latest.
-    _, number = max(
-        (facts.worsening(last, of_round[metric]), round_number)
-        for round_number, of_round in enumerate(history, 1)
-        if metric in of_round and round_number >= min(first, len(history))
-    )
-    best = history[number - 1][metric]
-    since_best = [of_round[metric] for of_round in history[number - 1 :] if metric in of_round]
-    if is_clearly_better(verdict, metric, best, last):
-        remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"
+    earlier = f"its {name_metric(decline.metric)} was {format_metric(decline.metric, decline.value)}"
+    if decline.is_steady:
+        remedy = "leave out `--keep last`, or try fewer rounds" if could_go_back else "try fewer rounds"
+        remarks.append(
+            f"The model has become steadily worse since round {decline.round}, when {earlier}, "
+            f"so it may be overfitting: {remedy}."
+        )
+    else:
+        remedy = "Without `--keep last`, the run publishes that round, and a" if could_go_back else "A"
         rate = "`learning_rate` in the task's file" if has_learner else "`--learning-rate`"
         if is_private:  # with a task's `dp_sgd`, the clients' rate has hardly any effect
             rate = "`--server-learning-rate`"
-        remarks.append(
-            f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. "
-            f"{remedy} smaller {rate} may steady the run."
-        )
+        remarks.append(f"Round {decline.round} was better: {earlier}. {remedy} smaller {rate} may steady the run.")
         if is_private and verdict.advice is None:
             remarks.append(SPENDS_MORE)
-    elif not is_private and _has_declined_steadily(metric, since_best):
-        remedy = "use `--keep best`, or fewer rounds" if may_keep_best else "try fewer rounds"
-        remarks.append(
-            f"The model has become steadily worse since round {number}, when its {name_metric(metric)} was "
-            f"{format_metric(metric, best)}, so it may be overfitting: {remedy}."
-        )
     return verdict.model_copy(update={"remarks": tuple(remarks)})

@@ -31,6 +31,7 @@ from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
 from edgetrain.ids import is_id
+from edgetrain.models.evaluation.declines import Measured
 from edgetrain.models.evaluation.score_notes import describe_stop
 from edgetrain.models.evaluation.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
@@ -53,7 +54,6 @@ from edgetrain.server.state.run_history import (
     settled,
 )
 from edgetrain.server.state.starting import StartedRun, find_latest_execution, find_running_execution
-from edgetrain.server.validation.validation import may_keep_best
 from edgetrain.storage.base import find_record, read_record
 
 
@@ -207,7 +207,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         trainer_settings=record.trainer_settings if spec is None else spec.select_trainer_settings(record.client),
         # These name the exchanged tensors that gradients do not train, such as moving means.
         statistics=() if spec is None else spec.exchanged(record.client).statistics,
-        model=_model(federation, record, spec, state.row, rounds),
+        model=_model(federation, record, state.row, rounds),
         evaluation=None if spec is None else read_evaluation(federation.runs, record, spec),
         rounds=rounds,
         privacy=_conditions(federation, record),
@@ -272,9 +272,13 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
     )
 
 
-def _model(
-    federation: Federation, run: RunRecord, spec: TaskSpec | None, row: RunRow, rounds: Sequence[RoundDocument]
-) -> ModelDocument:
+def _list_testers(round_: RoundDocument) -> frozenset[str]:
+    """Return the sites or devices that have measured a round's metrics; none if the cloud has."""
+    reported = round_.reported
+    return reported.testers if reported is not None and reported.metrics == round_.metrics else frozenset()
+
+
+def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence[RoundDocument]) -> ModelDocument:
     """Describe the version that a run has published, which may be the model of an earlier round than the last."""
     if row.model_version is None:
         return ModelDocument(task=row.task)
@@ -285,14 +289,13 @@ def _model(
     # made. If it names no round, the version is the last round's model.
     published = rounds[: manifest.lineage.get("round", len(rounds))]
     measured = read_quality(federation.runs, row.run_id, locate_version_results(manifest.lineage, len(rounds)))
-    index = find_record(federation.data, run.index_key, DataIndex)
     choice = RoundChoice.from_lineage(manifest.lineage, len(rounds))
     # The verdict judges the model's quality for the user, from its test results and the course of the rounds.
     verdict = add_history(
         verdict_on(manifest, None if measured is None else measured.quality),
-        [round_.metrics for round_ in published],
+        [Measured(round_.metrics, _list_testers(round_)) for round_ in published],
         published[-1].client_metrics if published else {},
-        may_keep_best=index is not None and spec is not None and may_keep_best(run, index, spec),
+        could_go_back=run.could_go_back,
         choice=choice,
         has_learner=run.learner is not None,
         is_private=run.is_protected,

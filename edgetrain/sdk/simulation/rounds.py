@@ -10,12 +10,14 @@ from contextlib import contextmanager
 
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts import EvaluatedRound, PublishedModel
+from edgetrain.models.evaluation.declines import Measured, list_candidates
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.records import round_document
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, start_workers
 from edgetrain.sdk.simulation.preparing import PreparedRun
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.rounds.shared import read_spec
 from edgetrain.server.state.run_history import read_run_record
 
 
@@ -44,6 +46,8 @@ def execute_rounds(
         # or has chosen the run's id (ADR 98).
         needs_updates=workspace.keeps_records or run.is_named,
     )
+    # The results of the rounds to which the run may go back.
+    candidates: dict[int, Measured] = {}
     with workers as (train, measure), reporter.counting("rounds") as count:
 
         def report_round(evaluated: EvaluatedRound) -> None:
@@ -55,8 +59,13 @@ def execute_rounds(
                 on_round(round_document(record, cohort, FinishedRound.of(evaluated)))
             # `tidy` is None if the user keeps all records.
             if workspace.tidy is not None:
-                best = None if evaluated.best is None else evaluated.best.round
-                # This deletes the earlier rounds' models, except the best one, which may still be published.
+                best = [] if evaluated.best is None else [evaluated.best.round]
+                if record.may_go_back:
+                    candidates[number] = Measured(evaluated.metrics)
+                    best = list_candidates(candidates, read_spec(stores, record.task, record.program_id).score)
+                    for outdone in candidates.keys() - best:
+                        del candidates[outdone]
+                # This deletes the earlier rounds' models, except those that may still be published.
                 workspace.tidy.after_round(run.run_id, number, best)
 
         # `SharedStores` gives every client the same stores, in place of a role for each. `PROGRAMS` is this process's

@@ -1,7 +1,7 @@
 """The buckets of a simulation that keeps no records.
 
 A deployed run keeps every update and every round's model. A simulation without `folder=` needs only the last and the
-best model, so `TidyFolder` frees the rest after each round, and its folder does not grow with the rounds.
+best models, so `TidyFolder` frees the rest after each round, and its folder does not grow with the rounds.
 
 A simulation runs the same steps as a deployment, with folders in place of buckets: an object's key is a file's path.
 `preparing.py` puts a `TidyFolder` in the place of RunsBucket, and `rounds.py` calls its `after_round`. A *record* is a
@@ -11,6 +11,7 @@ not what this process holds in memory.
 
 import hashlib
 import shutil
+from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
@@ -38,8 +39,8 @@ class TidyFolder(PrivateFolder):
         # Key -> the body and the description of each object that is in memory. `_updates` has the keys of this round's
         # updates among them, and `_held_bytes` their size.
         self._records: dict[str, tuple[bytes, StoredObject | None]] = {}
-        #: An earlier round that is still on the disk, because it is the best so far.
-        self._best: int | None = None
+        #: The earlier rounds that are still on the disk, because they may be published.
+        self._spared: set[int] = set()
         self._updates: list[str] = []
         self._held_bytes = 0
 
@@ -77,11 +78,11 @@ class TidyFolder(PrivateFolder):
         self._records[key] = record, stored
         return Written(stored, created=True)
 
-    def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
+    def after_round(self, run_id: str, number: int, best: Collection[int] = ()) -> None:
         """Delete what is no longer needed after round `number`: its updates and sums, and the earlier models.
 
-        The model of round `best`, the best so far, stays. The files of the updates and sums are not removed, but
-        recycled: the next round writes into them.
+        The models of the `best` rounds stay. The files of the updates and sums are not removed, but recycled: the next
+        round writes into them.
         """
         while self._updates:
             self._records.pop(self._updates.pop(), None)
@@ -89,11 +90,10 @@ class TidyFolder(PrivateFolder):
         # These two keys are made only for the names of their folders.
         for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
             self.recycle(key.rpartition("/")[0] + "/")
-        for earlier in (self._best, number - 1):
-            if earlier is not None and earlier != best:
-                self._free(run_id, earlier)
-        # If this round is the best, the next call sees it as `number - 1`, so it need not be remembered.
-        self._best = None if best == number else best
+        self._spared.add(number - 1)
+        for earlier in self._spared.difference(best):
+            self._free(run_id, earlier)
+        self._spared.intersection_update(best)
 
     def _free(self, run_id: str, number: int) -> None:
         """Delete a round's model and folder, after moving its records into memory. Round 0 has only the first model."""

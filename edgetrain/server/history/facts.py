@@ -25,9 +25,9 @@ from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.evaluation.declines import Measured
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of
 from edgetrain.server.history.rounds import RoundInProgress, RoundSummary
-from edgetrain.server.validation.validation import may_keep_best
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -150,7 +150,7 @@ class RunFacts:
     conditions: tuple[PrivacyCondition, ...] = ()
     #: The detailed results of its model, once its last round is measured.
     quality: RunQuality | None = None
-    #: The round whose model is published, if validation examples have chosen it.
+    #: The round whose model is published, if the run has chosen one.
     choice: RoundChoice | None = None
     #: The round from which the models were measured with an operator's later thresholds, if any were.
     thresholds_since: int | None = None
@@ -215,15 +215,13 @@ class RunFacts:
             learner=learner,
             task=self.record.task,
         )
-        # The earlier rounds add remarks, such as that one was clearly better. `can_choose` is whether the advice may
-        # suggest `--keep best`.
-        history = [round_.metrics for round_ in self.rounds[: last.number]]
-        can_choose = may_keep_best(self.record, self.data, self.spec)
+        # The earlier rounds add remarks, such as that one was better.
+        history = [Measured(round_.metrics, round_.testers) for round_ in self.rounds[: last.number]]
         return add_history(
             verdict,
             history,
             last.spread,
-            may_keep_best=can_choose,
+            could_go_back=self.record.could_go_back,
             choice=self.choice,
             has_learner=bool(learner),
             is_private=is_private,

@@ -106,7 +106,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
     spec = read_record(stores.models, spec_key, TaskSpec)
     manifest = keys.MANIFEST_FILE
-    # Set if validation examples have chosen the round whose model is published.
+    # Set if the run has chosen the round whose model is published.
     best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
     last = find_record(stores.runs, keys.evaluated_round(run_id, len(rounds)), EvaluatedRound) if rounds else None
     thresholds_since = None if last is None else last.thresholds_since

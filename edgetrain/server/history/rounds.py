@@ -77,6 +77,11 @@ class RoundSummary:
         return self.epsilon is not None
 
     @property
+    def testers(self) -> frozenset[str]:
+        """Return the sites or devices that have measured `metrics`; none if the cloud has."""
+        return self.reported.testers if self.reported is not None and self.has_reported_metrics else frozenset()
+
+    @property
     def metrics_deviation(self) -> float | None:
         """Return the standard deviation of the noise that sites have added to `metrics`, or None."""
         return self.reported.deviation if self.reported is not None and self.has_reported_metrics else None

@@ -14,6 +14,7 @@ from edgetrain.contracts.round_metrics import BestRound
 from edgetrain.errors import InvalidRunInput, TaskInvalid
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.score_notes import ADD_SCORE
+from edgetrain.server.state.run_history import read_decline
 from edgetrain.storage.base import ObjectStore, read_record
 
 
@@ -94,6 +95,9 @@ def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
 
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:
     """Return the round that the run publishes if it ends after round `last`, with the thresholds of that last one."""
+    if (decline := read_decline(runs, run, last)) is not None:
+        earlier = read_record(runs, keys.evaluated_round(run.run_id, decline.round), EvaluatedRound)
+        return earlier.model_copy(update={"min_score": decline.min_score, "doubt_score": decline.doubt_score})
     evaluated = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
     if evaluated.best is None or evaluated.best.round == last:
         return evaluated

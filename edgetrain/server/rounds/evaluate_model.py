@@ -21,6 +21,7 @@ The *index* describes the run's imported data.
 import math
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -58,6 +59,7 @@ from edgetrain.federated.privacy.origins import count_measured_clients, has_publ
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.thresholds import Thresholds
+from edgetrain.models.evaluation.declines import DetailedResults
 from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.models.runtime.learners import rank_columns
 from edgetrain.models.runtime.metrics.assessing import assess_metrics
@@ -81,11 +83,12 @@ from edgetrain.server.rounds.best_round import choose_best_round, read_best_roun
 from edgetrain.server.rounds.budget import compute_running_cost
 from edgetrain.server.rounds.evaluate_version import evaluate_version
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_threshold_change
-from edgetrain.server.rounds.position import find_run_position
+from edgetrain.server.rounds.going_back import decide_after_round
+from edgetrain.server.rounds.position import ends_early, find_run_position
 from edgetrain.server.rounds.reported_metrics import record_reported_metrics
 from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_folds import add_new_clients
-from edgetrain.server.rounds.run_quality import read_published_weights, record_detector_quality
+from edgetrain.server.rounds.run_quality import measure_test_findings, read_published_weights, record_detector_quality
 from edgetrain.server.rounds.run_reference import record_reference
 from edgetrain.server.rounds.shared import (
     ClientSessions,
@@ -151,6 +154,8 @@ def evaluate_model(
         evaluated = read_record(stores.runs, key, EvaluatedRound)
     except ObjectNotFound:
         evaluated = _evaluate_round(stores, sessions, programs, run, request.round, clock, measure)
+        if run.may_go_back and _ends_run(stores, run, evaluated):
+            evaluated = _add_decline(stores, sessions, programs, run, evaluated, measure)
         evaluated = write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
     result = _find_latest_result(stores, run, request, evaluated)
@@ -164,6 +169,43 @@ def evaluate_model(
         _record_final_quality(stores, sessions, programs, run, kept, measure, began)
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
+
+
+def _ends_run(stores: RoundStores, run: RunRecord, evaluated: EvaluatedRound) -> bool:
+    """Return whether no round follows this one, unless the run is given more."""
+    number = evaluated.closed.round
+    if not _may_be_last_round(run, number):
+        return False
+    return number >= stores.state_table.run(run.run_id).rounds or ends_early(stores, run, evaluated)
+
+
+def _add_decline(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    run: RunRecord,
+    last: EvaluatedRound,
+    measure: MeasureClients | None,
+) -> EvaluatedRound:
+    """Return the record of the run's last round, with the decline because of which the run goes back, if any."""
+    run = apply_threshold_change(run, last.threshold_change)
+    # It is loaded only if the cloud has measured the model, so never for a trainer in a deployment.
+    get_program = partial(programs.get, stores, run.task, run.program_id, run.thresholds)
+
+    def assess() -> DetailedResults:
+        if get_program().spec.kind == "detection":
+            return measure_test_findings(stores, get_program(), run, last)
+        return _assess_test_set(stores, sessions, programs, run, last, measure)
+
+    decline = decide_after_round(stores, run, last, assess)
+    # A detector's thresholds were chosen only for rounds that might be the last.
+    if decline is not None and last.metrics and get_program().spec.kind == "detection":
+        kept = read_record(stores.runs, keys.evaluated_round(run.run_id, decline.round), EvaluatedRound)
+        model = read_published_weights(stores, kept)
+        thresholds = _choose_detector_thresholds(stores.data, get_program(), run, read_run_index(stores, run), model)
+        min_score, doubt_score = thresholds or (None, None)
+        decline = decline.model_copy(update={"min_score": min_score, "doubt_score": doubt_score})
+    return last.model_copy(update={"decline": decline})
 
 
 def _find_latest_result(
@@ -214,9 +256,9 @@ def _record_final_quality(
     program = programs.get(stores, run.task, run.program_id, run.thresholds) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
     # The drift reference has the counts with which the use of the published model is later compared.
-    record_reference(stores, program, spec, run, number, evaluated.thresholds_since)
+    record_reference(stores, program, spec, run, evaluated)
     if spec.kind == "detection":
-        record_detector_quality(stores, sessions, program, spec, run, number)
+        record_detector_quality(stores, sessions, program, spec, run, evaluated)
         return
     reported = None
     if evaluated.is_reported:
@@ -234,23 +276,8 @@ def _record_final_quality(
             # An interval over sources or with weights would show more about the examples than their number.
             if index.test_row_clients or read_test_examples(stores, program, run, index)[1].keys() & BESIDE:
                 assessment = assessment.model_copy(update={"intervals": {}})
-        elif program.spec.reads_own_data and not has_public_test(index):
-            tallies = _collect_client_tallies(sessions, programs, run, index, evaluated.closed, measure)
-            assessment = assess_client_tallies(program.spec, tallies)
         else:
-            x, y = read_test_examples(stores, program, run, index)
-            # Both have an entry for each test row, or are empty. `clients` has numbers, and is set only if whole
-            # clients are held out as the test set. `owners` has the name of each row's client.
-            _, clients, owners = find_reported_rows(stores, program.spec, run, index)
-            assessment = assess_on(
-                program,
-                read_published_weights(stores, evaluated),
-                after_round(x, number),
-                y,
-                evaluated.metrics,
-                clients,
-                owners,
-            )
+            assessment = _assess_test_set(stores, sessions, programs, run, evaluated, measure)
         assessment = describe_import(stores, run, assessment)
         assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
     # Of an assessment by sites or devices, a protected run keeps only these fields.
@@ -264,6 +291,28 @@ def _record_final_quality(
         shown = _prepare_for_publishing(stores, spec, assessment, run, index)
         quality = RunQuality(quality=with_lacking_classes(shown, run, index, spec))
         write_record(stores.runs, key, renumber_worst(quality, index.test))
+
+
+def _assess_test_set(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    run: RunRecord,
+    evaluated: EvaluatedRound,
+    measure: MeasureClients | None,
+) -> Assessment:
+    """Return the assessment of a round's model from its answers for the test examples. It is not a detector."""
+    index = read_run_index(stores, run)
+    program = programs.get(stores, run.task, run.program_id, run.thresholds)
+    if program.spec.reads_own_data and not has_public_test(index):
+        tallies = _collect_client_tallies(sessions, programs, run, index, evaluated.closed, measure)
+        return assess_client_tallies(program.spec, tallies)
+    x, y = read_test_examples(stores, program, run, index)
+    # Both have an entry for each test row, or are empty. `clients` has numbers, and is set only if whole clients are
+    # held out as the test set. `owners` has the name of each row's client.
+    _, clients, owners = find_reported_rows(stores, program.spec, run, index)
+    model = read_published_weights(stores, evaluated)
+    return assess_on(program, model, after_round(x, evaluated.closed.round), y, evaluated.metrics, clients, owners)
 
 
 def _prepare_for_publishing(

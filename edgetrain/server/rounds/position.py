@@ -45,14 +45,7 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
     more_rounds = rounds_done < row.rounds
     if more_rounds and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
-        has_reached_target = record.input.target is not None and record.input.target.reached_by(
-            # Without metrics on an imported test set, those of sites or devices count. They measure a model one round
-            # later, so their newest metrics are the previous round's.
-            last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
-        )
-        has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
-        is_affordable = last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars)
-        more_rounds = is_affordable and not has_reached_target and not has_stalled
+        more_rounds = not ends_early(stores, record, last)
     return RunPosition(
         run_id=record.run_id,
         next_round=rounds_done + 1,
@@ -61,6 +54,18 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
         # A run whose clients are all Lambda functions has no last evaluation.
         last_evaluation=None if more_rounds else get_awaited_participants(record).plan_last_evaluation(rounds_done),
     )
+
+
+def ends_early(stores: RoundStores, record: RunRecord, last: EvaluatedRound) -> bool:
+    """Return whether its target, its patience or its budget ends a run after the round `last`."""
+    has_reached_target = record.input.target is not None and record.input.target.reached_by(
+        # Without metrics on an imported test set, those of sites or devices count. They measure a model one round
+        # later, so their newest metrics are the previous round's.
+        last.metrics or _read_reported_metrics(stores, record, last.closed.round - 1)
+    )
+    has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
+    is_affordable = last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars)
+    return has_reached_target or has_stalled or not is_affordable
 
 
 def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:

@@ -122,7 +122,12 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     manifest = write_record(stores.models, keys.model_file(run.task, version, keys.MANIFEST_FILE), manifest)
     version = _follow_late_choice(stores, run, row, manifest, clock)
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
-    row = stores.state_table.change_run(run.run_id, lambda row: _set_published_version(row, version, run.input.promote))
+    result = row.result
+    if choice is not None:  # lists of runs show the published round's score
+        result = RowResult(round=choice.round, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
+    row = stores.state_table.change_run(
+        run.run_id, lambda row: _set_published_version(row, version, run.input.promote, result)
+    )
     stores.measures.add("PublishModelPublished")
     # A retry does not ask for a promotion that is already decided.
     promote = run.input.promote and row.promotion is None
@@ -191,14 +196,14 @@ def _publish_thresholds(
     return manifest.version
 
 
-def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
+def _set_published_version(row: RunRow, version: int, promote: bool, result: RowResult | None) -> RunRow:
     """Return the row of a run that has published a version.
 
     With `promote`, the run ends only when PromoteResult has decided.
     """
     # A decision about an earlier version of this run, which has got more rounds since, does not hold for this one.
     promotion = row.promotion if row.model_version == version else None
-    row = row.model_copy(update={"model_version": version, "promotion": promotion})
+    row = row.model_copy(update={"model_version": version, "promotion": promotion, "result": result})
     if promote and promotion is None:
         return row
     return row.model_copy(update={"status": "SUCCEEDED", "error": None, "cause": None})

@@ -9,7 +9,7 @@ are counted as wrong, so that leaving them out does not improve the metrics.
 
 The last evaluation also gives details: *findings*, which say what a detector finds at its threshold, or for other
 models an *assessment*, with results such as those by class. A run that `is_evaluation` has no rounds, and only measures
-a published version.
+a published version. A run that may go back to an earlier round keeps these details of every round.
 """
 
 from collections.abc import Mapping
@@ -47,6 +47,7 @@ from edgetrain.models.runtime.metrics.tallies import (
     thresholds_in,
 )
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, read_threshold_change
+from edgetrain.server.rounds.going_back import decide_after_report
 from edgetrain.server.rounds.participants import get_awaited_participants
 from edgetrain.server.rounds.participants.base import MetricReports
 from edgetrain.server.rounds.participants.measuring import wants_metrics
@@ -64,8 +65,12 @@ def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundR
     """Write `reported.json` of the model that clients have measured in this round or evaluation, once."""
     number = _get_measured_round(request)
     key = keys.reported_round(run.run_id, number)
-    if wants_metrics(run, request.round, request.work) and stores.runs.find(key) is None:
-        write_record(stores.runs, key, sum_reports(stores, run, request))
+    if not wants_metrics(run, request.round, request.work) or stores.runs.find(key) is not None:
+        return
+    reported = sum_reports(stores, run, request)
+    if request.is_last and run.may_go_back:
+        reported = reported.model_copy(update={"decline": decide_after_report(stores, run, reported)})
+    write_record(stores.runs, key, reported)
 
 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
@@ -117,10 +122,10 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     # Only a detector has these: the score from which it reports a detection, and that below which one is doubtful.
     min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
 
-    # Only the last evaluation, of the model that is published, also gets findings or an assessment.
-    is_final = reports.terms.work == "evaluate"
+    # Only a model that may be published also gets findings or an assessment.
+    may_be_published = reports.terms.work == "evaluate" or run.may_go_back
     omissions = None if is_noisy else _read_omissions(stores, run, spec, summed, number)
-    if is_final and spec.kind == "detection":
+    if may_be_published and spec.kind == "detection":
         if run.input.is_evaluation:
             # A published version is judged at its own threshold, not at the best one for these tallies.
             min_score = read_version_threshold(stores.models, run)
@@ -129,7 +134,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         # "test" names the data on which it was chosen, which only the unused second result repeats.
         published, _ = resolve_threshold(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=from_devices)
-    elif is_final and metrics and not is_noisy:
+    elif may_be_published and metrics and not is_noisy:
         assessment = assess_tally(spec, total)
 
     wrong = count_wrong(spec, omissions)

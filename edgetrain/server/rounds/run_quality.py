@@ -40,7 +40,7 @@ from edgetrain.server.rounds.shared import (
     with_lacking_classes,
 )
 from edgetrain.server.state.selected_rows import renumber_worst
-from edgetrain.storage.base import find_record, read_record, read_verified, write_record
+from edgetrain.storage.base import find_record, read_verified, write_record
 
 #: The most clients whose training images are read.
 MAX_SAMPLED_CLIENTS: Final = 10
@@ -50,16 +50,21 @@ DetectionsAndTruth = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
 
 def record_detector_quality(
-    stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
+    stores: RoundStores,
+    sessions: ClientSessions,
+    program: Program | None,
+    spec: TaskSpec,
+    run: RunRecord,
+    last: EvaluatedRound,
 ) -> None:
-    """Write `quality.json` of the detector of round `number`, from the cloud's test set or else clients' tallies.
+    """Write `quality.json` of the detector of the round `last`, from the cloud's test set or else clients' tallies.
 
     `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model. A
     run with `privacy` uses only a public test set. No private run reads training images for it, or names images to
     show.
     """
+    number = last.closed.round
     key = keys.round_quality(run.run_id, number)
-    last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index = read_run_index(stores, run)
     may_disclose = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
@@ -129,18 +134,8 @@ def _measure_in_cloud(
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
     labels = model.spec.labels
-    rows = find_reported_rows(stores, model.spec, run, index)
-    # A mask would copy all images.
-    part = rows.mask if run.divides_test_set else ALL_ROWS
     test_set = read_test_set(stores, index.test)
-    detections_and_truth = model.detect(test_set, part=part)
-    # Both have an entry for each test row, or are empty. `clients` numbers the clients if whole clients are the test
-    # set, and `owners` names the client that each row comes from.
-    clients = () if run.is_protected else rows.clients
-    owners = () if run.is_protected else rows.owners
-    hidden = (SOURCES,) if run.is_protected else ()
-    beside = {name: values[part] for name, values in decode_arrays(test_set)[1].items() if name not in hidden}
-    test = findings_in(*detections_and_truth, labels, min_score, clients, owners, beside)
+    test, detections_and_truth = _measure_test_set(stores, model, run, index, test_set, min_score)
     if run.is_protected:
         return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
     # `test` is complete. From here on, `detections_and_truth` only supplies the worst images, which come from the
@@ -159,6 +154,32 @@ def _measure_in_cloud(
         images_of="test" if index.validation is None else "validation",
     )
     return renumber_worst(shown, index.test)
+
+
+def measure_test_findings(stores: RoundStores, program: Program, run: RunRecord, last: EvaluatedRound) -> Findings:
+    """Return what the detector of the round `last` finds in the imported test set."""
+    index = read_run_index(stores, run)
+    min_score, _ = resolve_threshold(stores.models, run, last.min_score, "validation")
+    model = _PublishedDetector(stores, program, last)
+    return _measure_test_set(stores, model, run, index, read_test_set(stores, index.test), min_score)[0]
+
+
+def _measure_test_set(
+    stores: RoundStores, model: _PublishedDetector, run: RunRecord, index: DataIndex, test_set: bytes, min_score: float
+) -> tuple[Findings, DetectionsAndTruth]:
+    """Return the findings in the reported images of the file `test_set`, and the detections that they count."""
+    rows = find_reported_rows(stores, model.spec, run, index)
+    # A mask would copy all images.
+    part = rows.mask if run.divides_test_set else ALL_ROWS
+    detections_and_truth = model.detect(test_set, part=part)
+    # Both have an entry for each test row, or are empty. `clients` numbers the clients if whole clients are the test
+    # set, and `owners` names the client that each row comes from.
+    clients = () if run.is_protected else rows.clients
+    owners = () if run.is_protected else rows.owners
+    hidden = (SOURCES,) if run.is_protected else ()
+    beside = {name: values[part] for name, values in decode_arrays(test_set)[1].items() if name not in hidden}
+    test = findings_in(*detections_and_truth, model.spec.labels, min_score, clients, owners, beside)
+    return test, detections_and_truth
 
 
 def _detect_training_sample(

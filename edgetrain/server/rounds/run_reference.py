@@ -9,7 +9,6 @@ from functools import partial
 from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.drift import Reference
-from edgetrain.contracts.round_metrics import locate_results
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.models.inference.outliers import compute_ranges
@@ -20,26 +19,21 @@ from edgetrain.server.rounds.run_quality import read_published_weights
 from edgetrain.server.rounds.run_thresholds import resolve_threshold
 from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.server.rounds.training_counts import find_training_counts, has_training_counts
-from edgetrain.storage.base import find_record, read_record, write_record
+from edgetrain.storage.base import find_record, write_record
 
 
 def record_reference(
-    stores: RoundStores,
-    program: Program | None,
-    spec: TaskSpec,
-    run: RunRecord,
-    number: int,
-    thresholds_since: int | None = None,
+    stores: RoundStores, program: Program | None, spec: TaskSpec, run: RunRecord, last: EvaluatedRound
 ) -> None:
-    """Write `reference.json` for the model of round `number`, once.
+    """Write `reference.json` for the model of the published round `last`, once.
 
     It describes the test set, if that is large enough and the run's privacy allows it. Otherwise it describes the
     training rows, if a learner has counted them.
 
     The cloud does not run a trainer, so a trainer's reference covers only the inputs, in a simulation as well.
-    `thresholds_since` is the round from which the run has had the thresholds of `spec`, if it began with others.
     """
-    key = keys.round_reference(run.run_id, locate_results(number, thresholds_since))
+    number = last.closed.round
+    key = keys.round_reference(run.run_id, last.results_round)
     index = read_run_index(stores, run)
     if spec.reads_own_data or index.test_examples < limits.MIN_COUNTED_ANSWERS or not _may_describe(run, index):
         counts = find_training_counts(stores.runs, run.run_id, number) if has_training_counts(run) else None
@@ -51,7 +45,6 @@ def record_reference(
     if program is None or spec.trainer is not None:
         reference = sample_reference(spec, x, None)
     else:
-        last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
         infer = partial(infer_answers, program, read_published_weights(stores, last))
         min_score = 0.0
         if spec.kind == "detection":

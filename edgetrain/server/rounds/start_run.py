@@ -181,7 +181,7 @@ def _build_run_record(
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
     # Without a validation set, half of the test set chooses the best round, and the other half gives the metrics.
     divides_test_set = run_input.keep == "best" and index.validation is None
-    return RunRecord(
+    record = RunRecord(
         run_id=run_id,
         task=run_input.task,
         input=run_input,
@@ -220,6 +220,8 @@ def _build_run_record(
         divides_test_set=divides_test_set,
         divides_test_clients=divides_test_set and bool(index.test_row_clients),
     )
+    may_go_back = run_input.keep is None and not run_input.is_evaluation and record.allows_going_back
+    return record.model_copy(update={"may_go_back": may_go_back})
 
 
 def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:

@@ -24,7 +24,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.executions import Status
-from edgetrain.contracts.round_metrics import EvaluatedRound, RoundChoice
+from edgetrain.contracts.round_metrics import Decline, EvaluatedRound, RoundChoice
 from edgetrain.errors import InvalidRunInput, PermanentError, RunNotFound
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, read_record
@@ -74,12 +74,25 @@ def settled(
     return RunState(row, row.status, row.error, row.cause)
 
 
+def read_decline(runs: ObjectStore, run: RunRecord, last: int) -> Decline | None:
+    """Return the decline because of which a run that has ended after round `last` goes back, or None."""
+    if not run.may_go_back:
+        return None
+    evaluated = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
+    if evaluated.decline is not None or not evaluated.is_reported:
+        return evaluated.decline
+    reported = find_record(runs, keys.reported_round(run.run_id, last), ReportedRound)
+    return None if reported is None else reported.decline
+
+
 def read_round_choice(runs: ObjectStore, run: RunRecord, row: RunRow) -> RoundChoice | None:
     """Return which round of an ended run was its best, and why. Return None if the run publishes its last round.
 
-    Only a run with `keep` set to `best` chooses. With `patience`, it also stops after that many rounds without
-    improvement, which the result then records.
+    A run without `keep` chooses after a decline, and one with `best` always. With `patience`, it also stops after that
+    many rounds without improvement, which the result then records.
     """
+    if (decline := read_decline(runs, run, row.rounds_done)) is not None:
+        return RoundChoice.after(decline, row.rounds_done)
     if run.input.keep != "best":
         return None
     # Each round's evaluation names the best round so far, so the last one has the final choice.

@@ -54,6 +54,8 @@ def check_evaluation_input(given: RunInput) -> None:
     measuring_fields = given.model_dump(include=given.model_fields_set & FIELDS)
     usual = RunInput.model_validate(measuring_fields)
     unused = [name for name in RunInput.model_fields if getattr(given, name) != getattr(usual, name)]
+    if given.keep == "last":  # it asks for no choice
+        unused.remove("keep")
     # These two are among `FIELDS`, but have an effect only if devices or sites measure.
     if not given.devices:
         if given.secure_aggregation:

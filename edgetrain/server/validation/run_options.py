@@ -127,7 +127,11 @@ class OtherRunOptions(TypedDict, total=False):
     ]
     keep: Annotated[
         Literal["last", "best"] | None,
-        Option(RUN, "The round to publish: the `last`, or the `best` on validation examples.", "last"),
+        Option(
+            RUN,
+            "The round to publish: the `last`, or the `best` on validation examples.",
+            "the last, unless the model has declined",
+        ),
     ]
     patience: Annotated[
         int | None,

@@ -15,7 +15,7 @@ simulation too.
 from typing import Final
 
 from edgetrain.common.text.figures import counted, name_metric
-from edgetrain.contracts import DataIndex, RunInput, RunRecord, TaskSpec
+from edgetrain.contracts import DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE, LearnerSettings, LearnerSpec, Linear
 from edgetrain.contracts.metrics import is_score
 from edgetrain.errors import InvalidRunInput
@@ -34,7 +34,7 @@ def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_s
         return
     is_measured_by_clients = spec.reads_own_data or (spec.trainer is not None and not is_simulated)
     check_task_for_patience(wanted, learner=spec.learner, is_measured_by_clients=is_measured_by_clients)
-    if (lack := explain_missing_validation(index, spec, is_simulated=is_simulated)) is None:
+    if (lack := _explain_missing_validation(index, spec, is_simulated=is_simulated)) is None:
         return
     if wanted.patience is None:
         raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
@@ -91,7 +91,7 @@ def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
     return notes
 
 
-def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> str | None:
+def _explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> str | None:
     """Return why a run has neither validation examples nor a test set that it can divide; None if it has."""
     if spec.reads_own_data or (spec.trainer is not None and not is_simulated):
         return ONLY_CLIENTS_MEASURE
@@ -100,14 +100,3 @@ def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated
     if index.test_examples:
         return f"the test set has {index.test_examples} examples, and dividing it takes {MIN_DIVIDED_EXAMPLES}"
     return "no test set was imported, and the tests of sites and devices are only reported, and choose no round"
-
-
-def may_keep_best(run: RunRecord, index: DataIndex, spec: TaskSpec) -> bool:
-    """Return whether another run with the same data and kind of clients could have `keep` set to `best`."""
-    # `is_protected` means differential privacy. In a personalised run, clients keep their own models only of the last
-    # round.
-    if run.is_protected or run.client.is_personal:
-        return False
-    # A run in which devices or sites take part or report metrics is certainly not a simulation.
-    may_be_simulated = not run.is_reported and not run.input.devices
-    return explain_missing_validation(index, spec, is_simulated=may_be_simulated) is None

@@ -7,6 +7,7 @@ from edgetrain.contracts import METRICS, Manifest
 from edgetrain.contracts.metrics import choose_score, choose_shared_score, is_score, main_metric
 from edgetrain.contracts.yardsticks import TrainingData
 from edgetrain.models.evaluation.comparison import compare_metrics
+from edgetrain.models.evaluation.declines import Measured
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of
 from edgetrain.models.evaluation.yardsticks import find_shared_metric, make_yardstick
 from edgetrain.models.runtime.frozen import measure_answers
@@ -84,7 +85,7 @@ def test_a_model_that_always_alarms_is_worse_in_every_comparison():
 
 
 def test_the_verdict_names_its_score_and_recommends_no_round_for_its_recall():
-    verdict = add_history(verdict_of(USEFUL, None, is_federated=True), [ALARMING, USEFUL], {}, may_keep_best=True)
+    verdict = add_history(verdict_of(USEFUL, None, is_federated=True), [Measured(ALARMING), Measured(USEFUL)], {})
     assert verdict.summary.startswith("Its AUC is 0.900")
     assert verdict.remarks == (f"{WHY}.",)
 

@@ -128,7 +128,7 @@ def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict
     results_round = locate_version_results(manifest.lineage, row.rounds_done)
     stored_quality = read_quality(stores.runs, row.run_id, results_round) if is_admin else None
     verdict = verdict_on(manifest, None if stored_quality is None else stored_quality.quality)
-    # There is a choice if the run has published its best round, and not simply its last. A remark then says so.
+    # There is a choice if the run has not simply published its last round. A remark then says so.
     choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)
     if verdict is None or choice is None:
         return verdict

@@ -135,8 +135,9 @@ class WatchedRounds:
         for row in rows:
             # Sites and devices measure a round's model in the next round, so this may be one less than `rounds_done`.
             done = measured_rounds(row)
-            # The row's result counts only if it is that of the last measured round, or if the run has no rounds.
-            if row.result is not None and (row.result.round == done or not row.rounds):
+            # The row's result counts only if it is that of the last measured round or of the published one, or if the
+            # run has no rounds.
+            if row.result is not None and (row.result.round == done or row.status == "SUCCEEDED" or not row.rounds):
                 by_run[row.run_id] = row.result
             elif done:
                 lacking.append((row.run_id, done))

@@ -15,6 +15,7 @@ from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import (
     ClosedRound,
     Cohort,
+    EvaluatedRound,
     InviteDevicesRequest,
     ModelPointer,
     OpenRound,
@@ -83,6 +84,17 @@ def collect_tickets(
     )
 
 
+def find_final_round(stores: RoundStores, run: RunRecord, last: int) -> int:
+    """Return the round whose model clients get in the evaluation after round `last`.
+
+    Sites get that of an earlier round if the run has already gone back to it.
+    """
+    if not run.may_go_back or not run.input.sites:
+        return last
+    decline = read_record(stores.runs, keys.evaluated_round(run.run_id, last), EvaluatedRound).decline
+    return last if decline is None else decline.round
+
+
 def build_open_round(
     stores: RoundStores, run: RunRecord, request: InviteDevicesRequest, available: int, now: float
 ) -> OpenRound:
@@ -98,7 +110,8 @@ def build_open_round(
     run = apply_threshold_change(run, read_threshold_change(stores.runs, run, measured_round))
     # A run that only evaluates a version has no closed round, and measures its base.
     if request.is_last and not run.input.is_evaluation:
-        model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
+        final = find_final_round(stores, run, request.round)
+        model = read_record(stores.runs, keys.closed_round(run.run_id, final), ClosedRound).next
     run_input = run.input
     seats = invitations.count_seats(run.input)
     # `code` identifies the file of a strategy that the user has written. A *trainer* is a task's own training code,

@@ -25,10 +25,16 @@ from edgetrain.contracts import (
     RoundRequest,
     SealedRound,
     SealRoundRequest,
+    SiteTerms,
 )
 from edgetrain.server.rounds.participants.base import CollectedUpdates, InvitationResult, MetricReports, Participants
 from edgetrain.server.rounds.participants.measuring import TOO_OLD
-from edgetrain.server.rounds.participants.remote import build_open_round, collect_tickets, describe_stored_file
+from edgetrain.server.rounds.participants.remote import (
+    build_open_round,
+    collect_tickets,
+    describe_stored_file,
+    find_final_round,
+)
 from edgetrain.server.rounds.participants.site_rounds import (
     build_site_terms,
     invite_sites,
@@ -66,15 +72,24 @@ class Sites(Participants):
         # and up to this round for the final evaluation.
         latest_updates = last_updates(stores.runs, run, number if request.is_last else number - 1)
         initial_weights = None
-        terms = build_site_terms(run, number, request.work)
+        terms = self._build_terms(stores, request)
         # After a training run, a site may also train `alone`: a baseline from the initial weights, which shows what
         # federating was worth, or a personal model.
         if request.is_last and not run.input.is_evaluation:
             initial_weights = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
-            terms = terms.model_copy(update={"alone": plan_local_work(stores, run, number)})
+            terms = terms.model_copy(
+                update={"alone": plan_local_work(stores, run, find_final_round(stores, run, number))}
+            )
         return InvitationResult(
             count, is_done=invite_sites(stores, wake, terms, opened, initial_weights, latest_updates)
         )
+
+    def _build_terms(self, stores: RoundStores, request: RoundRequest) -> SiteTerms:
+        """Return the terms of the work. Sites are not asked to measure an earlier round's model a second time."""
+        terms = build_site_terms(self.run, request.round, request.work)
+        if request.is_last and find_final_round(stores, self.run, request.round) != request.round:
+            return terms.model_copy(update={"wants_metrics": False})
+        return terms
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Judge the sites' updates, and refuse each site that has sent none.
@@ -127,7 +142,9 @@ class Sites(Participants):
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
         """Return the sites' tallies and own metrics from a sealed round, or from the final evaluation."""
-        terms = build_site_terms(self.run, request.round, request.work)
+        terms = self._build_terms(stores, request)
+        if not terms.wants_metrics:
+            return MetricReports(terms, {}, "the sites got the earlier round's model that is published", {})
         if request.is_last:
             outcomes = outcomes_of(site_store(stores), terms)
         else:

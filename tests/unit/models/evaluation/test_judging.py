@@ -8,6 +8,7 @@ from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.metrics import MAE
 from edgetrain.contracts.results import add_caveats
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about, warn_beside_verdict
+from edgetrain.models.evaluation.declines import Measured
 from edgetrain.models.evaluation.evaluations import describe_evaluation, join_evaluations
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of, verdict_on
 from edgetrain.models.runtime.metrics.assessing import assess_answers
@@ -75,33 +76,33 @@ def test_a_model_that_trades_accuracy_for_rare_classes_is_told_to_change_its_met
 def test_only_a_round_beyond_the_interval_is_clearly_better(earlier, is_named):
     metrics, found = assess(20, 12)
     spread = MetricSpread(clients=3, mean=0.9, weighted_mean=0.9, p10=0, p50=0, p90=0, worst=0.7, worst_client="west")
-    history = [{"accuracy": 0.1}, {"accuracy": earlier}, metrics]
+    history = [Measured({"accuracy": 0.1}), Measured({"accuracy": earlier}), Measured(metrics)]
     remarks = add_history(
-        verdict_of(metrics, found, is_federated=True), history, {"accuracy": spread}, may_keep_best=True
+        verdict_of(metrics, found, is_federated=True), history, {"accuracy": spread}, could_go_back=True
     ).remarks
     assert remarks[0] == "The weakest of 3 clients is west, with 70.0 %."
-    assert [one.startswith("Round 2 was clearly better") and "--keep best" in one for one in remarks[1:]] == [
-        True
-    ] * is_named
+    assert [one.startswith("Round 2 was better") and "--keep last" in one for one in remarks[1:]] == [True] * is_named
 
 
 def remark_on_errors(errors, **options) -> tuple[str, ...]:
     """Return the remarks on a run with these errors, all of which lie within the last one's confidence interval."""
     history = [{MAE: float(error)} for error in errors]
     found = Assessment(metric=MAE, examples=87, scores=history[-1], intervals={MAE: (1990, 3505)})
-    return add_history(verdict_of(history[-1], found, is_federated=True), history, {}, **options).remarks
+    return add_history(
+        verdict_of(history[-1], found, is_federated=True), [*map(Measured, history)], {}, **options
+    ).remarks
 
 
 @pytest.mark.parametrize(
-    ("may_keep_best", "remedy"), [(True, "use `--keep best`, or fewer rounds"), (False, "try fewer rounds")]
+    ("could_go_back", "remedy"), [(True, "leave out `--keep last`, or try fewer rounds"), (False, "try fewer rounds")]
 )
-def test_a_steady_decline_within_the_interval_is_named(may_keep_best, remedy):
+def test_a_steady_decline_within_the_interval_is_named(could_go_back, remedy):
     errors = [3400, 2900, *np.linspace(2243, 2748, 45)]
-    assert remark_on_errors(errors, may_keep_best=may_keep_best) == (
+    assert remark_on_errors(errors, could_go_back=could_go_back) == (
         "The model has become steadily worse since round 3, when its mean absolute error was 2,243, "
         f"so it may be overfitting: {remedy}.",
     )
-    assert remark_on_errors(errors, may_keep_best=False, is_private=True) == ()
+    assert remark_on_errors(errors, could_go_back=False, is_private=True) == ()
 
 
 @pytest.mark.parametrize(
@@ -110,7 +111,7 @@ def test_a_steady_decline_within_the_interval_is_named(may_keep_best, remedy):
     ids=["short", "slight", "unsteady", "improving"],
 )
 def test_other_courses_within_the_interval_get_no_remark(errors):
-    assert remark_on_errors(errors, may_keep_best=True) == ()
+    assert remark_on_errors(errors, could_go_back=True) == ()
 
 
 @pytest.mark.parametrize(
@@ -215,6 +216,6 @@ def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live(
 def test_advice_names_no_option_that_a_learner_refuses(learner, options):
     metrics, found = assess(0, 0)
     verdict = verdict_on(version(1, metrics, learner=learner, **found.to_lineage()))
-    verdict = add_history(verdict, [{"accuracy": 1.0}, metrics], {}, may_keep_best=False, has_learner=True)
+    verdict = add_history(verdict, [Measured({"accuracy": 1.0}), Measured(metrics)], {}, has_learner=True)
     text = " ".join(verdict.sentences())
     assert (text.count("`--"), text.count("`--rounds`"), "clearly better" in text) == (options, options, True)

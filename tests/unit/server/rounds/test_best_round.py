@@ -57,13 +57,13 @@ def test_a_run_with_more_rounds_publishes_again_and_still_knows_its_best(federat
     assert (second.version, second.lineage["round"]) == (2, first.lineage["round"])
 
 
-def test_by_default_the_last_round_is_published_and_a_clearly_better_one_is_named(federation):
-    federation.start(rounds=3)
+def test_with_keep_last_that_round_is_published_and_a_clearly_better_one_is_named(federation):
+    federation.start(rounds=3, keep="last")
     assert play(federation, 1, 3, spoiled_from=3).lineage["round"] == 3
     verdict = read_facts(federation.stores, RUN).verdict
     assert verdict.assessment.examples == 40
-    assert "was clearly better" in verdict.remarks[0]
-    assert "`--keep best`" in verdict.remarks[0]
+    assert "was better" in verdict.remarks[0]
+    assert "Without `--keep last`" in verdict.remarks[0]
 
 
 def test_a_small_test_set_is_not_divided_and_own_models_have_no_best_round(federation):

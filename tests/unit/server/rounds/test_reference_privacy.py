@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, PublishModelRequest, RunRecord
+from edgetrain.contracts import TABLE_COLUMNS, EvaluatedRound, Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.drift import EMPTY_REFERENCE, Reference
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -56,9 +56,11 @@ def test_it_needs_enough_examples_that_no_epsilon_protects(federation, source, e
 def test_a_run_that_protects_examples_describes_only_public_ones(federation, source):
     put_data(federation.stores, 10, source, 50)
     federation.start()
+    federation.play()
+    last = federation.record(keys.evaluated_round(RUN, 1), EvaluatedRound)
     run = federation.record(keys.run_record(RUN), RunRecord)
     run = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": {"epsilon": 3}})})
-    record_reference(federation.stores, None, read_spec(federation.stores, "toy", run.program_id), run, 1)
+    record_reference(federation.stores, None, read_spec(federation.stores, "toy", run.program_id), run, last)
     assert (federation.runs.find(keys.round_reference(RUN, 1)) is not None) is (source is PUBLIC)
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
+from edgetrain.contracts import EvaluatedRound, Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.results import RunQuality
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -25,9 +25,10 @@ def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:
     world.play()
     run = world.record(keys.run_record(RUN), RunRecord)
     as_detector(world, run)
+    last = world.record(keys.evaluated_round(RUN, 1), EvaluatedRound)
     for _ in range(2):
         program = detections()[0]
-        record_detector_quality(world.stores, world.sessions, program, program.spec, run, 1)
+        record_detector_quality(world.stores, world.sessions, program, program.spec, run, last)
     published = publish_model(world.stores, PublishModelRequest(run_id=RUN))
     manifest = read_record(world.stores.models, published.manifest_key, Manifest)
     return find_record(world.runs, keys.round_quality(RUN, 1), RunQuality), manifest
@@ -69,6 +70,7 @@ def test_a_run_that_protects_examples_measures_no_training_images(federation):
     run = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": {"epsilon": 3}})})
     as_detector(federation, run)
     program = detections()[0]
-    record_detector_quality(federation.stores, federation.sessions, program, program.spec, run, 1)
+    last = federation.record(keys.evaluated_round(RUN, 1), EvaluatedRound)
+    record_detector_quality(federation.stores, federation.sessions, program, program.spec, run, last)
     measured = federation.record(keys.round_quality(RUN, 1), RunQuality)
     assert (measured.quality.training, measured.quality.unmeasured, measured.pictures) == (None, "private", ())
