@@ -107,7 +107,7 @@ class Decline(Contract):
     metric: str
     value: float
     last_value: float
-    is_steady: bool = Field(description="Whether it is a lasting trend. Otherwise that round was clearly better.")
+    is_steady: bool = Field(description="Whether it is a lasting trend. Otherwise it is a clear difference.")
     min_score: float | None = optional("For a detector: that round's threshold, chosen on the validation images.")
     doubt_score: float | None = optional()
 

@@ -43,7 +43,7 @@ class Verdict(Document):
     assessment: Assessment | None = Field(default=None, description="The same for any other model.")
     remarks: tuple[str, ...] = Field(
         default=(),
-        description="A stronger model for a weak one. Of a run: its weakest client, and a clearly better round.",
+        description="A stronger model for a weak one. Of a run: its weakest client, and any choice of a round.",
     )
     caveats: tuple[str, ...] = Field(
         default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."

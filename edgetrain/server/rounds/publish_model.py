@@ -1,4 +1,4 @@
-"""PublishModel: publish the run's last or best global model as a version in the registry.
+"""PublishModel: publish the run's last or chosen global model as a version in the registry.
 
 A version is a numbered folder in the models bucket. It has the weights, the training program, and the *frozen model*,
 the .tflite file that makes predictions. Its manifest lists these files, the metrics, and the *lineage*: the run, data

@@ -77,9 +77,8 @@ class Sites(Participants):
         # federating was worth, or a personal model.
         if request.is_last and not run.input.is_evaluation:
             initial_weights = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
-            terms = terms.model_copy(
-                update={"alone": plan_local_work(stores, run, find_final_round(stores, run, number))}
-            )
+            alone = plan_local_work(stores, run, find_final_round(stores, run, number))
+            terms = terms.model_copy(update={"alone": alone})
         return InvitationResult(
             count, is_done=invite_sites(stores, wake, terms, opened, initial_weights, latest_updates)
         )

@@ -218,4 +218,4 @@ def test_advice_names_no_option_that_a_learner_refuses(learner, options):
     verdict = verdict_on(version(1, metrics, learner=learner, **found.to_lineage()))
     verdict = add_history(verdict, [Measured({"accuracy": 1.0}), Measured(metrics)], {}, has_learner=True)
     text = " ".join(verdict.sentences())
-    assert (text.count("`--"), text.count("`--rounds`"), "clearly better" in text) == (options, options, True)
+    assert (text.count("`--"), text.count("`--rounds`"), "was better" in text) == (options, options, True)

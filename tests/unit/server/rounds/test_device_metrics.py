@@ -33,6 +33,7 @@ from edgetrain.models.runtime.metrics.tally_parts import counted_mean
 from edgetrain.sdk.data.erasure.updates import plan_run_erasure
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.rounds import RunHistory
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.invite_devices import invite_devices
@@ -515,3 +516,19 @@ def test_a_second_evaluation_asks_only_the_devices_of_the_first(fleet: Mixed) ->
     assert fleet.contributors.ticket("b", "toy", METRICS) is None
     answer(fleet, two)
     assert fleet.waiting.succeeded[-1] == "again"
+
+
+@pytest.mark.parametrize(("first", "published"), [("abc", 1), ("def", 2)])
+def test_a_run_goes_back_to_a_clearly_better_round_if_the_same_devices_have_measured_both(fleet, first, published):
+    start(fleet, rounds=2)
+    play(fleet, 1)
+    play(fleet, 2, dict.fromkeys(first, (27, 30)))
+    ask(fleet, 2)
+    answer(fleet, dict.fromkeys("abc", (15, 30)))
+    collect(fleet, 2)
+    key = publish_model(fleet.stores, PublishModelRequest(run_id=RUN)).manifest_key
+    manifest = read_record(fleet.stores.models, key, Manifest)
+    assert manifest.lineage["round"] == published
+    assert manifest.metrics["accuracy"] == pytest.approx(0.9 if published == 1 else 0.5)
+    verdict = read_facts(fleet.stores, RUN).verdict
+    assert (verdict.assessment.examples, "was better" in str(verdict)) == (90, False)
