@@ -1,7 +1,8 @@
 """EvaluateModel: measure the round's model, and decide whether the run continues.
 
 After each round, the step writes the round's metrics, counts the round in the run's row, and returns the run's
-position. After the last round, it also writes the fuller assessment that is published with the model.
+position. After the last round, it also writes the fuller assessment that is published with the model, which
+may be that of an earlier round (`going_back.py`).
 
 Where the metrics come from depends on the run:
 
@@ -112,6 +113,8 @@ Model = dict[str, npt.NDArray[np.float32]]
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
 #: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
 MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
+#: Returns the assessment of a round's model on the test examples.
+Assess = Callable[[EvaluatedRound], Assessment]
 #: The round number that seeds the sample of evaluation clients.
 #: Cohorts use rounds from 1 on, so this sample is independent of them.
 EVALUATION_SAMPLE_ROUND = 0
@@ -149,13 +152,21 @@ def evaluate_model(
         evaluate_version(stores, programs, run, request)
         return find_run_position(stores, run, stores.state_table.run(run.run_id), clock())
     record_reported_metrics(stores, run, request)
+    assessments: dict[int, Assessment] = {}
+
+    def assess(one: EvaluatedRound) -> Assessment:
+        """Assess a round's model once, although the choice of a round and the verdict may both need that."""
+        if one.closed.round not in assessments:
+            assessments[one.closed.round] = _assess_test_set(stores, sessions, programs, run, one, measure)
+        return assessments[one.closed.round]
+
     key = keys.evaluated_round(run.run_id, request.round)
     try:
         evaluated = read_record(stores.runs, key, EvaluatedRound)
     except ObjectNotFound:
         evaluated = _evaluate_round(stores, sessions, programs, run, request.round, clock, measure)
         if run.may_go_back and _ends_run(stores, run, evaluated):
-            evaluated = _add_decline(stores, sessions, programs, run, evaluated, measure)
+            evaluated = _add_decline(stores, programs, run, evaluated, assess)
         evaluated = write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
     result = _find_latest_result(stores, run, request, evaluated)
@@ -166,7 +177,7 @@ def evaluate_model(
     has_all_metrics = request.is_last or position_after.last_evaluation is None
     if not position_after.more_rounds and has_all_metrics:
         kept = read_kept_round(stores.runs, run, request.round)
-        _record_final_quality(stores, sessions, programs, run, kept, measure, began)
+        _record_final_quality(stores, sessions, programs, run, kept, assess, began)
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
 
@@ -180,24 +191,19 @@ def _ends_run(stores: RoundStores, run: RunRecord, evaluated: EvaluatedRound) ->
 
 
 def _add_decline(
-    stores: RoundStores,
-    sessions: ClientSessions,
-    programs: ProgramCache,
-    run: RunRecord,
-    last: EvaluatedRound,
-    measure: MeasureClients | None,
+    stores: RoundStores, programs: ProgramCache, run: RunRecord, last: EvaluatedRound, assess: Assess
 ) -> EvaluatedRound:
     """Return the record of the run's last round, with the decline because of which the run goes back, if any."""
     run = apply_threshold_change(run, last.threshold_change)
     # It is loaded only if the cloud has measured the model, so never for a trainer in a deployment.
     get_program = partial(programs.get, stores, run.task, run.program_id, run.thresholds)
 
-    def assess() -> DetailedResults:
+    def measure_in_detail() -> DetailedResults:
         if get_program().spec.kind == "detection":
             return measure_test_findings(stores, get_program(), run, last)
-        return _assess_test_set(stores, sessions, programs, run, last, measure)
+        return assess(last)
 
-    decline = decide_after_round(stores, run, last, assess)
+    decline = decide_after_round(stores, run, last, measure_in_detail)
     # A detector's thresholds were chosen only for rounds that might be the last.
     if decline is not None and last.metrics and get_program().spec.kind == "detection":
         kept = read_record(stores.runs, keys.evaluated_round(run.run_id, decline.round), EvaluatedRound)
@@ -239,7 +245,7 @@ def _record_final_quality(
     programs: ProgramCache,
     run: RunRecord,
     evaluated: EvaluatedRound,
-    measure: MeasureClients | None,
+    assess: Assess,
     began: float,
 ) -> None:
     """Write the drift reference and the quality report of the model that will be published, the `evaluated` one.
@@ -277,7 +283,7 @@ def _record_final_quality(
             if index.test_row_clients or read_test_examples(stores, program, run, index)[1].keys() & BESIDE:
                 assessment = assessment.model_copy(update={"intervals": {}})
         else:
-            assessment = _assess_test_set(stores, sessions, programs, run, evaluated, measure)
+            assessment = assess(evaluated)
         assessment = describe_import(stores, run, assessment)
         assessment = add_new_clients(stores, sessions, program, run, evaluated, assessment, began)
     # Of an assessment by sites or devices, a protected run keeps only these fields.
@@ -302,6 +308,7 @@ def _assess_test_set(
     measure: MeasureClients | None,
 ) -> Assessment:
     """Return the assessment of a round's model from its answers for the test examples. It is not a detector."""
+    run = apply_threshold_change(run, evaluated.threshold_change)
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
     if program.spec.reads_own_data and not has_public_test(index):

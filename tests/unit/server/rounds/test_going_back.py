@@ -63,12 +63,13 @@ def test_more_rounds_continue_from_the_last_model_and_are_judged_anew(federation
     federation.start("longer", run_id=RUN, rounds=3)
     play(federation, (3,))
     assert publish(federation).lineage["round"] == 2
-    federation.start("longest", run_id=RUN, rounds=4)
+    federation.start("longest", run_id=RUN, rounds=8)
     federation.programs.program.noise = np.array([-2.6, 2.6])  # it mends the model
     federation.play(4)
+    play(federation, (5, 6, 7, 8))
     assert federation.closed(4).base == federation.closed(3).next
     third = publish(federation)
-    assert (third.version, third.lineage["round"], "decline" in third.lineage) == (3, 4, False)
+    assert (third.version, third.lineage["round"], "decline" in third.lineage) == (3, 8, False)
 
 
 def test_a_run_that_its_budget_ends_goes_back_too(federation, monkeypatch):
@@ -131,7 +132,7 @@ def test_a_detector_gets_the_thresholds_of_the_round_to_which_it_goes_back(feder
 
     monkeypatch.setattr(federation.programs, "get", lambda *_: detections()[0])
     monkeypatch.setattr(evaluate_model, "_choose_detector_thresholds", choose)
-    last = evaluate_model._add_decline(federation.stores, federation.sessions, federation.programs, run, last, None)
+    last = evaluate_model._add_decline(federation.stores, federation.programs, run, last, None)
     federation.runs.put(keys.evaluated_round(RUN, 3), last.model_dump_json().encode())
     kept = read_kept_round(federation.runs, run, 3)
     assert (kept.closed.round, kept.min_score, kept.doubt_score) == (2, 0.4, 0.6)
