@@ -11,6 +11,7 @@ import contextlib
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from functools import cache
 from itertools import product
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -26,6 +27,7 @@ from benchmarks.tables import Table, add_write_option, say
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment
+from edgetrain.models.evaluation.assessments import name_first_metric
 from edgetrain.models.evaluation.declines import Measured, find_decline
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import infer_answers
@@ -36,7 +38,7 @@ TRAINING_ROWS: Final = 800
 OTHER_ROWS: Final = 6000
 CLIENTS: Final = 4
 TEST_SIZES: Final = (200, 1000)
-DRAWS: Final = 40
+DRAWS: Final = 30
 #: A model overfits if its true loss ends this much above its lowest.
 OVERFIT: Final = 1.03
 #: The wide network leaves out columns with more categories.
@@ -123,10 +125,11 @@ def choose(test: Curve, truth: Array, losses: Array) -> Iterator[float]:
     values, test_losses = test.measure()
     metrics = [{"loss": loss, score: value} for value, loss in zip(values.tolist(), test_losses.tolist(), strict=True)]
 
-    def assess(index: int = -1) -> Assessment:
+    @cache
+    def assess(index: int) -> Assessment:
         return assess_answers(test.spec, metrics[index], test.labels, test.answers[index])
 
-    decline = find_decline(dict(enumerate(map(Measured, metrics), 1)), score, assess)
+    decline = find_decline(dict(enumerate(map(Measured, metrics), 1)), score, lambda: assess(-1))
     kept = -1 if decline is None else decline.round - 1
     worsening = metric_of(score).worsening
     yield decline is not None
@@ -134,7 +137,7 @@ def choose(test: Curve, truth: Array, losses: Array) -> Iterator[float]:
     yield 1 - losses[kept] / losses[-1]
     yield worsening(truth[kept], values[kept]) - worsening(truth[-1], values[-1])
     for index in (kept, -1):
-        low, high = assess(index).intervals[score]
+        low, high = assess(index).intervals[name_first_metric(assess(index))]
         yield low <= truth[index] <= high
 
 

@@ -15,6 +15,7 @@ from edgetrain.contracts.metrics import is_score
 from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.results import ModelResults, find_effective
 from edgetrain.contracts.round_metrics import Decline
+from edgetrain.models.evaluation.assessments import name_first_metric
 from edgetrain.models.evaluation.chance import estimate_chance
 
 #: A round is clearly better than another by more than the confidence interval,
@@ -84,7 +85,11 @@ def is_clearly_better(results: DetailedResults, metric: str, other: float, own: 
     """Return whether another value of a metric is better than a model's `own` by more than chance explains."""
     # By how much `own` is worse than `other`: a difference, or for most errors a fraction.
     gain = metric_of(metric).worsening(own, other)
-    interval = results.intervals.get(metric) if isinstance(results, Assessment) else None
+    interval = None
+    if isinstance(results, Assessment):
+        # A task may call its score by a short name, such as `mae`.
+        full_name = name_first_metric(results) if metric == results.metric else metric
+        interval = results.intervals.get(metric) or results.intervals.get(full_name)
     if interval is None:
         effective = find_effective(results)
         return gain > max(CLEAR_DIFFERENCE, 0 if effective is None else estimate_chance(effective))

@@ -41,6 +41,13 @@ def test_one_round_of_other_owners_is_not_clearly_better_but_a_trend_counts():
     assert decide(trend) == (1, "accuracy", True)
 
 
+@pytest.mark.parametrize(("best", "is_clear"), [(9.0, False), (7.9, True)])
+def test_a_score_with_a_short_name_is_compared_with_its_interval(best, is_clear):
+    results = Assessment(metric="mae", examples=100, intervals={"mean_absolute_error": (8, 12)})
+    rounds = {1: Measured({"mae": best}), 2: Measured({"mae": 10.0})}
+    assert (find_decline(rounds, "mae", lambda: results) is not None) == is_clear
+
+
 def test_a_tiny_decline_is_none_and_costs_no_measurement():
     rounds = make_rounds([0.904, 0.9], [0.2, 0.3])
     assert find_decline(rounds, "accuracy", lambda: pytest.fail("it was measured again")) is None
