@@ -54,7 +54,7 @@ def test_from_a_simulation_to_the_endpoint_a_device_and_further_training(deploym
     Path("away.txt").rename("kept_pumps.py")
     deployment.import_data("kept_pumps.py", **DATA)
     measured = deployment.evaluate("kept_pumps", version=1)
-    assert measured.metrics["loss"] == pytest.approx(simulated.history["loss"][-1], rel=1e-4)
+    assert measured.metrics["loss"] == pytest.approx(simulated.run.model.metrics["loss"], rel=1e-4)
     later = deployment.federate("kept_pumps", rounds=1, base_version=1, promote=True).wait()
     assert later.history["loss"][0] < simulated.history["loss"][0]
     assert deployment.verify(later.run.run_id).verified

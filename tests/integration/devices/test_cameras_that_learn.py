@@ -117,7 +117,7 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_image_and_no_box(
         for round_ in done.rounds:
             assert len(round_.updates) == len(round_.reported.devices) == DEVICES
             assert round_.examples + round_.reported.examples == len(own), "an image is for training or for the test"
-        assert done.model.metrics["ap50"] == done.rounds[-1].metrics["ap50"] > case.aim
+        assert done.model.metrics["ap50"] == done.rounds[done.model.round - 1].metrics["ap50"] > case.aim
         assert done.model.metrics["ap"] > 0
         quality = done.model.verdict.quality
         assert (quality.tested_by, quality.unmeasured) == ("devices", "remote")

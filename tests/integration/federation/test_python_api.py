@@ -70,8 +70,8 @@ def test_keras_measures_the_result_as_the_run_did(model, simulated):
     result, folder = simulated
     trained = result.keras_model()
     answers = trained.predict(TEST[0], verbose=0)
-    assert np.mean(answers.argmax(1) == TEST[1]) == pytest.approx(result.history["accuracy"][-1], abs=1e-6)
-    assert -np.log(answers[np.arange(297), TEST[1]]).mean() == pytest.approx(result.history["loss"][-1], abs=1e-4)
+    assert np.mean(answers.argmax(1) == TEST[1]) == pytest.approx(result.run.model.metrics["accuracy"], abs=1e-6)
+    assert -np.log(answers[np.arange(297), TEST[1]]).mean() == pytest.approx(result.run.model.metrics["loss"], abs=1e-4)
     assert not np.array_equal(trained.get_weights()[0], model.get_weights()[0]), "the given model is not trained"
     rows = list(csv.DictReader((folder / "history.csv").read_text().splitlines()))
     assert [float(row["accuracy"]) for row in rows] == result.history["accuracy"].tolist()

@@ -81,7 +81,9 @@ def test_every_entrance_has_each_head(api, tmp_path, monkeypatch):
     for site in sites:
         site.approve(operator.sites.program("tickets.py"))
     measured = while_serving(sites, lambda: operator.evaluate("tickets", version=1, sites=names))
-    assert measured.metrics == pytest.approx({name: result.history[name][-1] for name in measured.metrics}, rel=5e-3)
+    assert measured.metrics == pytest.approx(
+        {name: result.run.model.metrics[name] for name in measured.metrics}, rel=5e-3
+    )
     assert measured.verdict.assessment.heads["team"].classes == result.verdict.assessment.heads["team"].classes
     check_verdict(while_serving(sites, operator.federate("tickets.py", sites=names, rounds=2).wait).verdict)
     check_verdict(operator.train("tickets.py", epochs=10, learning_rate=0.03).wait().verdict)

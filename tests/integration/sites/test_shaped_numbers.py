@@ -65,7 +65,7 @@ def test_every_entrance_keeps_the_shape(api, tmp_path, monkeypatch):
     for site in sites:
         site.approve(operator.sites.program("series.py"))
     measured = while_serving(sites, lambda: operator.evaluate("series", version=2, sites=names))
-    assert measured.metrics["mse"] == pytest.approx(result.history["mse"][-1], rel=1e-3)
+    assert measured.metrics["mse"] == pytest.approx(result.run.model.metrics["mse"], rel=1e-3)
     at_sites = while_serving(sites, operator.federate("series.py", sites=names, rounds=3, batch_size=40).wait)
     assert at_sites.history["mse"][-1] < at_sites.history["mse"][0]
     central = operator.train("series.py", epochs=10).wait()

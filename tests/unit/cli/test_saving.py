@@ -189,7 +189,7 @@ def test_a_simulation_becomes_a_version_once(first, second, models):
     federation = models._session.federation
     assert version.lineage["simulation"] == second.run.run_id
     assert (version.lineage["architecture"], "run_id" in version.lineage) == ("simulated", False)
-    assert (version.metrics, version.verdict.caveats[-1]) == (second.run.rounds[-1].metrics, SIMULATED)
+    assert (version.metrics, version.verdict.caveats[-1]) == (second.run.model.metrics, SIMULATED)
     assert models.verify("wear", 2).intact
     assert models.predict("wear", ROWS).values.tolist() == second.predict(ROWS).values.tolist()
     assert reveals_owners_data(find_model(federation, "wear"), federation.models.get, federation.runs.get)
