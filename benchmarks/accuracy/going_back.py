@@ -19,7 +19,6 @@ from unittest.mock import patch
 
 import numpy as np
 import pandas as pd
-from scipy.special import log_softmax
 
 import edgetrain
 from benchmarks.accuracy.unseen_tables import TABLES
@@ -61,7 +60,8 @@ class Curve(NamedTuple):
         if self.spec.kind == "regression":
             errors = self.answers[..., 0] - self.labels.ravel()
             return np.abs(errors).mean(1), np.square(errors).mean(1)
-        losses = -log_softmax(self.answers, -1)[:, np.arange(len(self.labels)), self.labels].mean(1)
+        of_labels = self.answers[:, np.arange(len(self.labels)), self.labels]
+        losses = (np.logaddexp.reduce(self.answers, -1) - of_labels).mean(1)
         hits = (self.answers - np.log(self.spec.thresholds or 1)).argmax(-1) == self.labels
         if self.spec.score == "accuracy":
             return hits.mean(1), losses

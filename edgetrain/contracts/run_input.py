@@ -15,7 +15,7 @@ aggregation, clients add *masks* to their updates, and the *mask keeper* is the 
 the JSON while it has its default. docs/reference/run-input.md describes every field.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import ConfigDict, Field, ValidationInfo, field_validator, model_validator
@@ -120,7 +120,7 @@ class Target(Contract):
             raise ValueError("expected 0 or more")
         return value
 
-    def reached_by(self, metrics: dict[str, float]) -> bool:
+    def reached_by(self, metrics: Mapping[str, float]) -> bool:
         """Return whether a round's metrics reach the target. If they lack its metric, they do not."""
         measured = metrics.get(self.metric)
         return measured is not None and metric_of(self.metric).is_reached(measured, self.value)
