@@ -15,7 +15,7 @@ aggregation, clients add *masks* to their updates, and the *mask keeper* is the 
 the JSON while it has its default. docs/reference/run-input.md describes every field.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import ConfigDict, Field, ValidationInfo, field_validator, model_validator
@@ -120,7 +120,7 @@ class Target(Contract):
             raise ValueError("expected 0 or more")
         return value
 
-    def reached_by(self, metrics: dict[str, float]) -> bool:
+    def reached_by(self, metrics: Mapping[str, float]) -> bool:
         """Return whether a round's metrics reach the target. If they lack its metric, they do not."""
         measured = metrics.get(self.metric)
         return measured is not None and metric_of(self.metric).is_reached(measured, self.value)
@@ -248,12 +248,9 @@ class RunInput(Contract):
         description="In a run without rounds: measure a private version on the clients' examples, "
         "after which it has no epsilon (docs/privacy.md#measuring-a-private-version).",
     )
-    keep: Literal["last", "best"] = Field(
-        default="last",
-        exclude_if=lambda keep: keep == "last",
-        description=(
-            "The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round)."
-        ),
+    keep: Literal["last", "best"] | None = optional(
+        "The round to publish: the `last`, or the `best` on validation examples. "
+        "Default: the last, unless the model has declined (docs/runs.md#keep-the-best-round)."
     )
     patience: int | None = optional(
         "Stop after this many rounds without a better score or loss on validation examples. `keep` is then `best`.",
@@ -315,8 +312,8 @@ class RunInput(Contract):
         self._default("round_timeout_seconds", self.default_deadline)
         if self.privacy is not None:  # no noise would cover the statistics of normalisation layers
             self._default("norm_statistics", "local")
-        if self.patience is not None:
-            self._default("keep", "best")
+        if self.patience is not None and self.keep is None:
+            object.__setattr__(self, "keep", "best")
         # In a private run, a client's weight must not depend on its number of examples.
         is_uniform = self.privacy is not None or self.counts_clients_alike
         if is_uniform and "weighting" not in self.strategy.model_fields_set:
