@@ -56,9 +56,10 @@ def main() -> None:
     run = RunDocument.model_validate_json(federated)
     training = TrainingDocument.model_validate_json(central)
     draw(run, training, options.out / "cameras.png")
-    there, here = (metrics["ap50"] for metrics in (training.metrics, run.rounds[-1].metrics))
+    published = run.model.metrics or {}
+    there, here = (metrics["ap50"] for metrics in (training.metrics, published))
     print(f"AP50 on held-out scenes: central {there:.3f}, federated {here:.3f}: {there - here:.3f} apart")
-    print(f"AP: central {training.metrics['ap']:.3f}, federated {run.rounds[-1].metrics['ap']:.3f}")
+    print(f"AP: central {training.metrics['ap']:.3f}, federated {published['ap']:.3f}")
     print(f"all of it is in {options.out}/")
 
 

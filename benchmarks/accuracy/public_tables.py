@@ -214,7 +214,7 @@ def own_score(table: PublicTable, path: Path, seed: int, **options: Any) -> floa
             baselines=False,
             **options,
         )
-    metrics = result.run.rounds[-1].metrics
+    metrics = result.run.model.metrics or {}
     if table.has_rare_classes:
         return metrics["balanced_accuracy"]
     return metrics["r2_score"] if "r2_score" in metrics else metrics["accuracy"]

@@ -78,7 +78,7 @@ def demo(*, out: Out = OUT, as_json: bool) -> None:
             imported, reference, run = demonstrate(out.absolute())
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
-    accuracy = run.rounds[-1].accuracy or 0.0
+    accuracy = (run.model.metrics or {}).get("accuracy", 0.0)
     missed = None
     if accuracy < AIM:
         missed = AccuracyTooLow(
