@@ -418,9 +418,11 @@ TALLY_NUMBERS: Final = 16_384
 OMISSION_NUMBERS: Final = 24
 #: Whole numbers that may follow these, with sums over the examples' sources and weights.
 SUPPLEMENT_NUMBERS: Final = 4096
+#: Whole numbers of a score histogram, which may come last (`edgetrain.models.runtime.metrics.score_histograms`).
+HISTOGRAM_NUMBERS: Final = 320
 #: A message with a tally, whose numbers have 8 bytes each. Base64 takes four characters for each three bytes, rounded
 #: up.
-TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * (TALLY_NUMBERS + SUPPLEMENT_NUMBERS) // 3)
+TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * (TALLY_NUMBERS + SUPPLEMENT_NUMBERS + HISTOGRAM_NUMBERS) // 3)
 #: The most tallies of devices in one sum. They are all in memory, and 2,047 would be too many for its digits.
 MAX_TALLIES: Final = 1000
 #: The test examples of a round's devices together. Fewer say too little to be worth holding out.

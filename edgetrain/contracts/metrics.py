@@ -94,8 +94,7 @@ MSE: Final = "mean_squared_error"
 RMSE: Final = "root_mean_squared_error"
 #: The names of the share of examples that get the right class.
 ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
-#: The entry of a version's lineage that has the standard deviation of the noise in its metrics,
-#: if sites have added some.
+#: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if that is known.
 METRICS_DEVIATION: Final = "metrics_deviation"
 #: The entry of the lineage of a trainer's version that names its metrics that are means over clients
 #: (`RunRecord.client_means`).
@@ -217,9 +216,12 @@ def metric_of(name: str) -> Metric:
     return find_metric(name) or BASELINES.get(name) or Metric(name.replace("_", " ").capitalize())
 
 
-def noise_words(deviation: float | None) -> str:
-    """Return what follows a share whose noise has this standard deviation; nothing if it is exact."""
-    return "" if deviation is None else f" (noise ± {100 * deviation:.1f} points)"
+def noise_words(metric: str, deviation: float | None) -> str:
+    """Return what follows a metric whose noise has this standard deviation; nothing if it is exact."""
+    if deviation is None:
+        return ""
+    amount = f"{100 * deviation:.1f} points" if metric_of(metric).is_share else f"{float(f'{deviation:.2g}'):,g}"
+    return f" (noise ± {amount})"
 
 
 def means_words(shown: Iterable[str], means: Collection[str], form: str = " ({})") -> str:

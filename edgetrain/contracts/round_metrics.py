@@ -21,6 +21,7 @@ from pydantic import Field
 from edgetrain.contracts.assessment import Assessment, Caveats
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
 from edgetrain.contracts.omissions import Omissions
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.probabilities import THRESHOLDS_SINCE, WEIGHTS_OF
 from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunctions
@@ -173,6 +174,8 @@ class EvaluatedRound(Contract):
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
     threshold_change: ThresholdChange | None = optional("If an operator has chosen others since the run's start.")
+    deviation: float | None = optional("If `metrics` come from a noisy histogram: their standard deviation.")
+    private_results: PrivateResults | None = optional("Of a private run, if the round may be the published one.")
 
     @property
     def thresholds_since(self) -> int | None:
@@ -209,8 +212,9 @@ class ReportedRound(Contract):
     missing_devices: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     why: str | None = optional()
     deviation: float | None = optional(
-        "If sites have added noise: its standard deviation in `metrics`. `examples` has noise, too."
+        "If sites have added noise: its largest standard deviation in `metrics`. `examples` has noise, too."
     )
+    private_results: PrivateResults | None = optional("If the sites were asked for score histograms.")
     clients: tuple[ClientEvaluation, ...]
     spread: dict[str, MetricSpread]
     personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)

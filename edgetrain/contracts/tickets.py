@@ -212,6 +212,11 @@ class Ticket(RoundTerms):
         exclude_if=lambda wants: not wants,
         description="A tally has a `supplement`. Set only for a client that has named the feature `supplement`.",
     )
+    wants_histogram: bool = Field(
+        default=False,
+        exclude_if=lambda wants: not wants,
+        description="A tally has a `histogram`. Set only for a site that has named the feature `histogram`.",
+    )
     requires: tuple[str, ...] = Field(
         default=(),
         exclude_if=lambda names: not names,
@@ -370,6 +375,8 @@ class OpenRound(RoundTerms):
     program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     #: Set if the model decides its classes by thresholds. Only an evaluation requires the feature for that.
     has_thresholds: bool = Field(default=False, exclude_if=lambda has: not has)
+    #: Set if sites are to add a score histogram to their tallies.
+    wants_histogram: bool = Field(default=False, exclude_if=lambda wants: not wants)
     #: Of a private run: the most rounds that one client may take part in.
     device_rounds: int | None = optional()
     #: Set if devices are asked to measure the model, in addition to training or in place of it.

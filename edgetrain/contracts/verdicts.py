@@ -14,6 +14,7 @@ from pydantic import Field
 
 from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResults
 from edgetrain.contracts.base import Contract, Document, optional
+from edgetrain.contracts.private_results import Calibration
 from edgetrain.contracts.quality import Quality
 
 
@@ -49,6 +50,8 @@ class Verdict(Document):
         default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."
     )
 
+    calibration: Calibration | None = optional("Of a private classifier: whether its probabilities are true.")
+
     # A *head* is one of several outputs. The field is left out of the JSON of a model with a single output.
     heads: dict[str, HeadVerdict] = Field(
         default={},
@@ -83,8 +86,8 @@ class Verdict(Document):
 
         A detector's summary already calls it poor, so its warning is added only if it `is_promoted`.
         """
-        # Only a model that is not a detector has an `assessment`. Its warning is always shown.
-        warning = self.warning if is_promoted or self.assessment is not None else None
+        # Only a model that is not a detector has an `assessment` or a `calibration`. Its warning is always shown.
+        warning = self.warning if is_promoted or self.assessment or self.calibration else None
         heads = [head.summary for head in self.heads.values()]
         return [*filter(None, (self.summary, *heads, self.training, warning, self.advice)), *self.remarks]
 

@@ -8,8 +8,13 @@ import hashlib
 import heapq
 import hmac
 from collections.abc import Collection, Sequence
+from typing import Final
 
 from edgetrain.contracts import ClientBatch, ClientData, Tile
+
+#: The round number that seeds the sample of evaluation clients.
+#: Cohorts use rounds from 1 on, so this sample is independent of them.
+EVALUATION_SAMPLE_ROUND: Final = 0
 
 
 def select_uniform_sample(

@@ -100,7 +100,7 @@ def _describe_state(version: "ModelVersion") -> str:
 def _lineage_value(name: str, value: object) -> object:
     """Format one entry of a version's lineage for the table of `models show`."""
     if name == "metrics_deviation":
-        return f"{value:.4f}, the noise that sites have added to the metrics"
+        return f"{value:.4f}, the noise in the metrics"
     if name == "cohort_epsilon":
         return f"{value:.3g}, for those who know who was drawn"
     if name in ("thresholds", "task_thresholds") and isinstance(value, dict):
@@ -142,6 +142,7 @@ def show(
         "quality",
         "assessment",
         "probabilities",
+        "private_results",
         "heads",
         CLIENT_MEANS,
         SOLVED_LAYER,

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 def shown(name: str, value: float, deviation: float | None = None) -> str:
     """Return a metric's value with its unit: `95.0 %` for a fraction, and otherwise a number such as `3.21`.
 
-    The metric's `name` decides the unit. The `deviation` is shown only for a fraction.
+    The metric's `name` decides the unit.
     """
     from edgetrain.server.reports import numbers
 

@@ -228,6 +228,8 @@ def _describe_sent(record: "AuditRecord") -> str:
             parts.append("counts of left-out examples")
         if result.tally.supplement is not None:
             parts.append("sums over sources and weights")
+        if result.tally.histogram is not None:
+            parts.append("score histogram")
     # Unlike a tally, which is meant to be added to those of other sites, these are the metrics at this one site.
     if result.own is not None:
         parts.append("own metrics")

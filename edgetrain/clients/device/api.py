@@ -76,6 +76,7 @@ from edgetrain.federated.protocol.features import (
     CODE,
     FEATURES,
     FEATURES_HEADER,
+    HISTOGRAM,
     METRICS,
     OMISSIONS,
     PERSONAL,
@@ -329,9 +330,8 @@ class DeviceApi:
         refuse the work. It also raises the errors of `model`.
         """
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
-        reply = _require_success(
-            self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{SUPPLEMENT},{THRESHOLDS},{PERSONAL}"})
-        )
+        features = f"{OMISSIONS},{SUPPLEMENT},{HISTOGRAM},{THRESHOLDS},{PERSONAL}"
+        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: features}))
         if reply.status == 204:
             return None
         try:

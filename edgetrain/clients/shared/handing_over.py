@@ -68,6 +68,7 @@ def make_model_order(
         # Whether a tally may also count the examples that were left out.
         wants_omissions=ticket.wants_omissions,
         wants_supplement=ticket.wants_supplement,
+        wants_histogram=ticket.wants_histogram,
     )
 
 

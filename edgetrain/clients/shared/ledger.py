@@ -22,6 +22,7 @@ from edgetrain.clients.shared import layout, rules
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.contracts import AuditedWork, AuditRecord, SiteOrder, SiteOutput, SitePolicy, SiteResult, Spent, TaskSpec
 from edgetrain.errors import WorkRefused
+from edgetrain.federated.privacy.noisy_scores import can_measure_with_noise
 from edgetrain.storage.base import ObjectStore
 
 #: How many results and attempts the ledger remembers, and how many hex digits of their names and hashes it keeps.
@@ -164,7 +165,7 @@ class Ledger:
         # Only training makes an update, whose privacy cost follows from the round's terms and the program.
         update = None if model is None or spec is None else (model.terms, spec)
         charged = rules.charge_work(policy, spent, self.log.today(), order.terms.task, update)
-        if spec is not None:
+        if spec is not None and can_measure_with_noise(spec, wants_histogram=order.wants_histogram):
             charged = rules.charge_metrics(policy, charged, order.terms, spec)
         return _remember_result(charged, name, digest)
 

@@ -18,7 +18,7 @@ from edgetrain.contracts import RoundTerms, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.privacy.example_settings import find_shared_data, find_task_obstacle
-from edgetrain.federated.privacy.site_budgets import find_noisy_metric
+from edgetrain.federated.privacy.noisy_scores import NO_NOISY_SCORE, find_noisy_score
 
 #: The words for the work that a rule is about, such as "training", and a call that raises `WorkRefused` if it is
 #: broken.
@@ -103,12 +103,9 @@ def list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec |
     A need proposes a word for `shares` only if the owner's privacy budget would cover those metrics.
     """
     # Without a spec the task is unknown, and is assumed to allow noisy metrics.
-    can_add_noise = spec is None or find_noisy_metric(spec) is not None
+    can_add_noise = spec is None or find_noisy_score(spec) is not None
     if "noisy_metrics" in rules.shares and not can_add_noise:
-        yield Need(
-            "No metrics will be shared: "
-            "noisy_metrics are for tasks that measure the accuracy of one class for each example"
-        )
+        yield Need(f"No metrics will be shared: {NO_NOISY_SCORE}")
     if {"metrics", "noisy_metrics", "own_metrics"} & set(rules.shares):
         return
     unmeasured = "No metrics will be shared, so the operator can neither evaluate nor compare versions here"

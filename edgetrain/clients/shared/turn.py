@@ -26,6 +26,7 @@ from edgetrain.clients.shared.drawing import SecretOrder, check_sample, draw_tra
 from edgetrain.clients.shared.handing_over import describe_update, parse_spec
 from edgetrain.clients.shared.omissions import count_omissions
 from edgetrain.clients.shared.weighted_tests import drop_weightless_tests, pool_test_weights
+from edgetrain.common.array_types import Int64
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import (
     ModelOrder,
@@ -43,13 +44,19 @@ from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import DataInvalid, ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.masking.tallies import encode_tally
-from edgetrain.federated.privacy.site_budgets import find_noisy_metric
+from edgetrain.federated.privacy.noisy_scores import (
+    NO_NOISY_SCORE,
+    can_measure_with_noise,
+    find_noisy_score,
+    has_histogram,
+)
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.federated.sums.omissions import encode_omissions
 from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.lacking_examples import correct_metrics, count_wrong, find_factors
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_tally_of
+from edgetrain.models.runtime.metrics.score_histograms import add_noise, count_examples
 from edgetrain.models.runtime.own_data import after_round, as_array
 from edgetrain.models.runtime.programs import (
     Load,
@@ -60,6 +67,7 @@ from edgetrain.models.runtime.programs import (
     on_usable_cores,
 )
 from edgetrain.models.runtime.steps import count_for_dp_sgd
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.models.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.client_states import ClientStates
@@ -167,7 +175,7 @@ class Turns:
             deadline: the time at which training has to stop.
             clock: returns the time that the deadline refers to.
             note: receives sentences that only the owner may read.
-            metrics_noise: if given, only right and wrong answers are counted, with this much noise. This method
+            metrics_noise: if given, only a score histogram is counted, with this much noise. This method
                 then shares a tally without checking `allowed.shares` or `wants_metrics`, so the caller must check
                 both. A site's worker does so with `rules.choose_metrics_noise`, and a device passes None.
             has_budget: whether the owner has a privacy budget. The numbers of omitted examples are then not sent.
@@ -194,12 +202,12 @@ class Turns:
                 )
             except ModelDiverged as error:
                 note(f"No metrics are shared: {error}")
-        # `wants_noisy_tally` means that some sites add noise, and so count only right and wrong answers. All tallies in
+        # `wants_noisy_tally` means that some sites add noise, and so count only a score histogram. All tallies in
         # one masked sum need the same layout, so this client does the same.
         # This never replaces the owner's noise with 0. There is an exact tally only if the policy shares `metrics`, and
         # a `metrics_noise` only if it shares `noisy_metrics`. `SitePolicy` refuses a task that has both.
         if order.terms.wants_noisy_tally and result.tally is not None:
-            metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
+            metrics_noise = 0.0  # the exact tally is replaced by that histogram
         if metrics_noise is not None:
             result = result.model_copy(
                 update={"tally": _measure_with_noise(program, base, examples, order, metrics_noise, note)}
@@ -284,22 +292,28 @@ def _measure_with_noise(
     noise: float,
     note: Callable[[str], None],
 ) -> Tally | None:
-    """Return a noisy tally of right and wrong answers, over one test example of each person.
+    """Return a noisy score histogram, with the tally that follows from it.
 
     It is sent however few the examples are, because holding it back would reveal that there are few.
     """
-    if isinstance(program, SelfTrainingProgram) or find_noisy_metric(program.spec) is None:
-        note(
-            "No metrics are shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
-        )
+    is_wanted = order.wants_histogram
+    if isinstance(program, SelfTrainingProgram) or find_noisy_score(program.spec) is None:
+        note(f"No metrics are shared: {NO_NOISY_SCORE}")
         return None
+    if not can_measure_with_noise(program.spec, wants_histogram=is_wanted):
+        note("No metrics are shared: this task's score needs a histogram, for which the operator has not asked")
+        return None
+    histogram = add_noise(_count_histogram(program, base, examples), noise)
+    counts = noisy_tally_of(program.spec, histogram)
+    return encode_tally(counts, order.terms, order.site, order.peers, histogram=histogram if is_wanted else None)
+
+
+def _count_histogram(program: TrainingProgram, base: Tensors, examples: ClientExamples) -> Int64:
+    """Return the exact score histogram over one test example of each person."""
     # The first row of each person.
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
-    x = as_array(examples.test_x)[rows]
     labels = examples.test_y[program.spec.y[0].name][rows]
-    return encode_tally(
-        noisy_tally_of(program, drop_auxiliary_tensors(base), x, labels, noise), order.terms, order.site, order.peers
-    )
+    return count_examples(program, drop_auxiliary_tensors(base), as_array(examples.test_x)[rows], labels)
 
 
 def _measure_exactly(
@@ -361,8 +375,11 @@ def _measure_exactly(
     if "metrics" in allowed.shares:
         counts, supplement = tallies.split_supplement(program.spec, tally, constant_box=constant_box)
         is_wanted = order.model is not None and order.model.wants_supplement
+        histogram = None
+        if order.wants_histogram and has_histogram(program.spec) and not isinstance(program, SelfTrainingProgram):
+            histogram = _count_histogram(program, base, examples)
         shared_tally = encode_tally(
-            counts, order.terms, order.site, order.peers, omitted, supplement if is_wanted else None
+            counts, order.terms, order.site, order.peers, omitted, supplement if is_wanted else None, histogram
         )
     result = SiteResult(
         tally=shared_tally,

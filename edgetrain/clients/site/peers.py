@@ -96,7 +96,7 @@ def use_masks(store: ObjectStore, order: SiteOrder, output: SiteOutput) -> None:
         return
     covered = [
         None if update is None else update.sha256,
-        None if tally is None else tally.numbers + (tally.omissions or "") + (tally.supplement or ""),
+        tally and "".join(filter(None, (tally.numbers, tally.omissions, tally.supplement, tally.histogram))),
     ]
     key = layout.used_masks(order.peers.context)
     digest = hashlib.sha256(json.dumps(covered).encode()).hexdigest()

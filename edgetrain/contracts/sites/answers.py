@@ -90,6 +90,12 @@ class Tally(Contract):
         max_length=4 * -(-8 * limits.SUPPLEMENT_NUMBERS // 3),
         pattern=r"^[A-Za-z0-9+/]*={0,2}$",
     )
+    histogram: str | None = optional(
+        "If the ticket wants it: the integers of a score histogram. "
+        "The mask continues over them, behind the place of the longest `supplement`.",
+        max_length=4 * -(-8 * limits.HISTOGRAM_NUMBERS // 3),
+        pattern=r"^[A-Za-z0-9+/]*={0,2}$",
+    )
 
 
 class OwnMetrics(Contract):

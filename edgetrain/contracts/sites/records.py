@@ -58,6 +58,8 @@ class ModelOrder(Contract):
     wants_omissions: bool = Field(default=False, exclude_if=lambda wants: not wants)
     # Whether a tally also has sums over the examples' sources and weights.
     wants_supplement: bool = Field(default=False, exclude_if=lambda wants: not wants)
+    # Whether a tally also has a score histogram.
+    wants_histogram: bool = Field(default=False, exclude_if=lambda wants: not wants)
 
 
 class SiteOrder(Contract):
@@ -77,6 +79,11 @@ class SiteOrder(Contract):
     deadline: float
     peers: PeerSeeds | None = optional("For masks against peers. The site's key cannot be derived from them.")
     unrecorded: StoredFile | None = optional("The task's `UnrecordedTraining`, if the site has had any.")
+
+    @property
+    def wants_histogram(self) -> bool:
+        """Return whether a tally is to have a score histogram."""
+        return self.model is not None and self.model.wants_histogram
 
 
 class SentUpdate(Contract):

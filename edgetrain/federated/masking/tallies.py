@@ -14,7 +14,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Int64
 from edgetrain.contracts import Measuring, PeerSeeds, SiteTerms, Tally
 from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
-from edgetrain.federated.sums.tallies import BYTES_PER_NUMBER, pack_tally
+from edgetrain.federated.sums.tallies import BYTES_PER_NUMBER, locate_histogram, pack_tally
 
 
 def encode_tally(
@@ -24,6 +24,7 @@ def encode_tally(
     peers: PeerSeeds | None = None,
     omissions: Int64 | None = None,
     supplement: Int64 | None = None,
+    histogram: Int64 | None = None,
 ) -> Tally:
     """Return a client's tally as it is sent: masked, if the terms ask for masks.
 
@@ -35,17 +36,23 @@ def encode_tally(
             difference of two tallies with the same mask could be read.
         omissions: the counts of examples that the client has left out. They are masked too, after the `numbers`.
         supplement: the sums over sources and weights. They have the same place in the mask with or without omissions.
+        histogram: a score histogram. Its place in the mask is behind that of the longest supplement.
     """
     if terms.masks is None:
-        return pack_tally(numbers, omissions=omissions, supplement=supplement)
+        return pack_tally(numbers, omissions=omissions, supplement=supplement, histogram=histogram)
     drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES_PER_NUMBER), peers)
-    further = np.zeros(limits.OMISSION_NUMBERS, np.int64) if omissions is None else omissions
-    masked = np.concatenate([numbers, further, *([] if supplement is None else [supplement])]).astype(np.uint64)
+    parts = (numbers, omissions, supplement, histogram)
+    starts = (0, len(numbers), len(numbers) + limits.OMISSION_NUMBERS, locate_histogram(len(numbers)))
+    places = [
+        None if part is None else slice(start, start + len(part)) for part, start in zip(parts, starts, strict=True)
+    ]
+    masked = np.zeros(max(place.stop for place in places if place is not None), np.uint64)
+    for part, place in zip(parts, places, strict=True):
+        if part is not None:
+            masked[place] = part.astype(np.uint64)
     # This adds the mask in place, from its first number on. The sums wrap modulo 2^64.
     drawn.mask.cover(masked, 0, BYTES_PER_NUMBER)
-    counts, omitted, rest = np.split(masked, [len(numbers), len(numbers) + len(further)])
+    further = [None if place is None else masked[place] for place in places[1:]]
     # Only one of the two is set: the `seed`, encrypted for the keeper, or the `context`, by which the server checks
     # that all peers have masked the same work.
-    return pack_tally(
-        counts, drawn.seed, drawn.context, None if omissions is None else omitted, None if supplement is None else rest
-    )
+    return pack_tally(masked[: len(numbers)], drawn.seed, drawn.context, *further)

@@ -6,6 +6,7 @@ Mechanisms:
     `private_sums`: DP-FedAvg, with noise from the aggregator, the mask keeper or each client.
     `clipping`: the noisy count behind an adaptive clip norm.
     `noisy_means`: a metric or a column's statistics, as a mean over clients.
+    `noisy_scores`: the metrics that a score histogram gives.
     `examples`: DP-SGD, for one example.
     `site_budgets`: a site's noisy counts of right and wrong answers.
 Accountants: `accounting` (clients), `examples` with `fourier_accountant` (examples), and `gaussian` (no sampling).

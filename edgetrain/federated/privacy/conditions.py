@@ -44,12 +44,12 @@ from edgetrain.federated.privacy.origins import (
 METRICS: Final = {
     "public": "The metrics are from a test set that belongs to no client.",
     "noise": (
-        "The metric is the mean over the clients' own test sets after the last round, with noise that epsilon includes."
+        "The results are from the clients' own test sets after the last round, with noise that epsilon includes."
     ),
     None: (
         "There are no metrics, because the test set belongs to the clients. "
         "Import a public one (--public-test; for a trainer with `read`, simulate with --test DIR); "
-        "a metric with noise needs more imported clients or a larger epsilon, and for an error --max-error."
+        "a metric with noise needs more imported clients or a larger epsilon, and for some errors --max-error."
     ),
 }
 #: The same for the origin of the task's values.

@@ -33,10 +33,12 @@ from edgetrain.contracts.assessment import ASSESSMENT
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.heads import HEAD_RESULTS
 from edgetrain.contracts.learners import SOLVED_LAYER
-from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
+from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, OVERLAPS, choose_score
+from edgetrain.contracts.private_results import PRIVATE_RESULTS
 from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS, THRESHOLDS_SINCE
 from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
+from edgetrain.federated.privacy.noisy_scores import find_noisy_score
 
 #: The entry of a version's lineage that has its `VersionPrivacy`.
 PRIVACY: Final = "privacy"
@@ -59,6 +61,8 @@ PUBLISHED: Final = frozenset(
 #: Files, and entries of a lineage, that are measured on the test set,
 #: and that a private run has only if that is public.
 PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})
+#: Entries of a lineage that follow from a score histogram, and so have the origin of the metrics.
+HISTOGRAM_ENTRIES: Final = frozenset({METRICS_DEVIATION, PRIVATE_RESULTS})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier releases could take a task's classes or columns, without recording whether they did.
@@ -133,6 +137,8 @@ def redact_lineage(
         DataInvalid: a file or an entry is not known to be public or covered by epsilon.
     """
     published = PUBLISHED | (PUBLIC_TEST_ENTRIES if origins.metrics == "public" else frozenset())
+    if origins.metrics is not None:
+        published |= HISTOGRAM_ENTRIES
     if unknown := {*lineage, *files} - published - CLIENT_DATA_ENTRIES:
         raise DataInvalid(f"{min(unknown)} has no known origin, so a private run cannot publish it")
     return {
@@ -192,7 +198,8 @@ def _determine_metrics_origin(
 ) -> Literal["public", "noise"] | None:
     """Return where a private run's metrics come from, or None if it can publish none.
 
-    They are "public" if the test set is. Otherwise the first metric gets "noise", if its range is bounded.
+    They are "public" if the test set is. Otherwise the score gets "noise", if a histogram gives it or its range is
+    bounded.
 
     Raises:
         InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the clients'
@@ -202,11 +209,12 @@ def _determine_metrics_origin(
     # as `max_error`.
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
-    needs_bound = not is_public and bool(spec.metrics) and metric_of(spec.metrics[0]).is_error
+    mean = choose_mean_metric(spec)
+    needs_bound = not is_public and mean is not None and metric_of(mean).is_error
     if max_error is not None and not needs_bound:
         raise InvalidRunInput(
             "privacy.max_error: "
-            "expected none, unless the test set belongs to the clients and the task's first metric is an error"
+            "expected none, unless the test set belongs to the clients and the task's score is an error"
         )
     if is_public:
         return "public"
@@ -223,8 +231,26 @@ def _determine_metrics_origin(
         raise InvalidRunInput(
             f"target: {whose}, so a private run measures at most its last model: expected none, or {PUBLIC_TEST}"
         )
-    is_bounded = max_error is not None or (bool(spec.metrics) and is_from_0_to_1(spec.metrics[0]))
-    return "noise" if is_bounded else None
+    is_bounded = max_error is not None or (mean is not None and is_from_0_to_1(mean))
+    return "noise" if is_bounded or find_noisy_score(spec) is not None else None
+
+
+def choose_mean_metric(spec: TaskSpec) -> str | None:
+    """Return the metric whose noisy mean over clients a run would publish: the task's score, or else its first."""
+    score = choose_score(spec.metrics, len(spec.labels))
+    return score if score in spec.metrics else next(iter(spec.metrics), None)
+
+
+def uses_histogram(run_input: RunInput, spec: TaskSpec) -> bool:
+    """Return whether a run's noisy metrics come from a score histogram, and are not a mean over clients.
+
+    A mean is taken if the user has given it a bound, or if it gives the task's score and a histogram does not.
+    """
+    score = find_noisy_score(spec)
+    mean = choose_mean_metric(spec)
+    if score is None or (run_input.privacy is not None and run_input.privacy.max_error is not None):
+        return False
+    return mean is None or score == mean or not is_from_0_to_1(mean)
 
 
 def is_from_0_to_1(metric: str) -> bool:

@@ -1,11 +1,11 @@
 """Divide a site's budget per example between DP-SGD and noisy metrics. This module does not import NumPy.
 
-A noisy metric is the Gaussian mechanism on the counts of right and wrong answers
-(`edgetrain.models.runtime.metrics.noisy_tallies`).
+A noisy metric is the Gaussian mechanism on a score histogram
+(`edgetrain.models.runtime.metrics.score_histograms`).
 
 - Neighbouring relation: a site's test set with one example added or removed;
   one person, if the policy names a person column.
-- Sensitivity: 1, because an example is in one of the two counts.
+- Sensitivity: 1, because no example's vector is longer.
 - Sampling: none.
 - Accountant: the Renyi filter of `edgetrain.federated.privacy.examples`,
   as one step of DP-SGD with the sampling rate 1.
@@ -18,14 +18,13 @@ from typing import Final
 
 from edgetrain.contracts import (
     MAX_EXAMPLE_NOISE,
-    SHORT_METRICS,
     DeclaredBudget,
     ExamplePrivacy,
     SitePolicy,
     TaskSpec,
 )
-from edgetrain.contracts.metrics import ACCURACIES
 from edgetrain.federated.privacy.examples import calibrate_example_noise, compute_rdp_epsilon
+from edgetrain.federated.privacy.noisy_scores import find_noisy_score
 
 #: The noise of a site's metrics is such that this many measurements would use up its whole budget.
 MEASUREMENTS: Final = 10
@@ -42,22 +41,9 @@ def get_metrics_noise(policy: SitePolicy, task: str) -> float | None:
     return _calibrate_metrics_noise(policy.max_example_epsilon, policy.delta)
 
 
-def find_noisy_metric(spec: TaskSpec) -> str | None:
-    """Return the task's name for the share of examples that get the right class, or None.
-
-    Only this metric is measured with noise.
-    """
-    # The mechanism needs one right or wrong answer for each example, counted by Edgetrain. That excludes a task with a
-    # label for each step or pixel, and one with the user's own trainer.
-    if spec.kind != "classification" or spec.steps or spec.trainer is not None:
-        return None
-    known = (name for name in spec.metrics if name not in spec.own_metrics)
-    return next((name for name in known if SHORT_METRICS.get(name, name) in ACCURACIES), None)
-
-
 def list_measurement_steps(noise: float | None, spec: TaskSpec) -> Steps:
     """Return the DP-SGD steps that cost as much as one noisy measurement; none if the task has no such metric."""
-    if noise is None or find_noisy_metric(spec) is None:
+    if noise is None or find_noisy_score(spec) is None:
         return ()
     return ((ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1), 1),)
 

@@ -80,10 +80,12 @@ METRICS: Final = "metrics"
 OMISSIONS: Final = "omissions"
 #: The client can add to a tally the sums over its examples' sources and weights. No round requires it.
 SUPPLEMENT: Final = "supplement"
+#: The site can add a score histogram to a tally. No round requires it.
+HISTOGRAM: Final = "histogram"
 #: The site can make a personal model after a run. No round requires it.
 PERSONAL: Final = "personal"
-#: The header in which a site names `OMISSIONS`, `SUPPLEMENT`, `THRESHOLDS` and `PERSONAL`, which change what it is
-#: asked. Earlier deployments ignore it.
+#: The header in which a site names `OMISSIONS`, `SUPPLEMENT`, `HISTOGRAM`, `THRESHOLDS` and `PERSONAL`, which change
+#: what it is asked. Earlier deployments ignore it.
 FEATURES_HEADER: Final = "X-Features"
 #: The features of this version's clients in Python. A client adds those that depend on its owner, such as `METRICS`.
 FEATURES: Final = frozenset(

@@ -4,7 +4,7 @@ A *tally* is a vector of counts or sums from the test set of one site or device,
 of all tallies gives the metrics of all test sets together. An invalid tally is left out with a reason, so that one
 client cannot prevent the metrics. A tally may be followed by its owner's *omissions* (`omissions.py`):
 how many examples it has left out, and why. Last comes a *supplement*, with sums over the examples' sources and weights.
-An owner that sends none has zeros there.
+An owner that sends none has zeros there. In a private run, a site may add a score *histogram*.
 
 With secure aggregation, each client adds a random *mask* to its numbers. With `Masks`, it also sends the mask's *seed*,
 encrypted for the *mask keeper*, which reveals only the sum of at least `fewest` masks. With `PeerMasks`, sites mask
@@ -40,13 +40,20 @@ def pack_tally(
     context: str | None = None,
     omissions: Int64 | Uint64 | None = None,
     supplement: Int64 | Uint64 | None = None,
+    histogram: Int64 | Uint64 | None = None,
 ) -> Tally:
     """Return a tally with `numbers` in base64.
 
     A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks.
     """
-    omitted, further = (None if one is None else _pack_numbers(one) for one in (omissions, supplement))
-    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, omissions=omitted, supplement=further)
+    further = {"omissions": omissions, "supplement": supplement, "histogram": histogram}
+    packed = {name: _pack_numbers(values) for name, values in further.items() if values is not None}
+    return Tally(numbers=_pack_numbers(numbers), seed=seed, context=context, **packed)
+
+
+def locate_histogram(size: int) -> int:
+    """Return where a histogram begins in the mask of a tally with `size` numbers."""
+    return size + limits.OMISSION_NUMBERS + limits.SUPPLEMENT_NUMBERS
 
 
 def _pack_numbers(numbers: Int64 | Uint64) -> str:
@@ -70,6 +77,9 @@ class TallySum:
     telling: int = 0
     #: Whether masks hide the sum of the supplements, because only some clients have sent one.
     hides_supplement: bool = False
+    #: The sum of the score histograms, if these were expected and no client is `without_histogram`.
+    histogram: Int64 | None = None
+    without_histogram: tuple[str, ...] = ()
 
 
 def sum_tallies(
@@ -79,6 +89,7 @@ def sum_tallies(
     keeper: MaskKeeper | None,
     contradiction_in: Callable[[Int64], str | None] = lambda _: None,
     supplement_size: int = 0,
+    histogram_size: int = 0,
 ) -> TallySum:
     """Add the valid tallies, and remove their masks.
 
@@ -90,14 +101,16 @@ def sum_tallies(
         contradiction_in: returns why some numbers are impossible, or None.
             It is applied to each unmasked tally, and to the sum.
         supplement_size: the number of integers in a supplement.
+        histogram_size: the number of integers in a score histogram, or 0 if none is expected.
 
     Raises:
         MasksRefused: the keeper has already answered for other clients.
     """
     # The phases: leave out invalid tallies, make sure that the masks can be removed, add the numbers, and check the
-    # sum. `total` has the tally's numbers, the omissions and the supplement, and wraps modulo 2^64 as the masks do.
+    # sum. `total` has the tally's numbers, the omissions, the supplement and the histogram. It wraps modulo 2^64 as
+    # the masks do.
     decoded = {
-        client: _decode_tally(tally, size, supplement_size, terms.masks, contradiction_in)
+        client: _decode_tally(tally, size, supplement_size, histogram_size, terms.masks, contradiction_in)
         for client, tally in tallies.items()
     }
     left_out = {client: reason for client, reason in decoded.items() if isinstance(reason, str)}
@@ -105,7 +118,8 @@ def sum_tallies(
     if not numbers:
         return TallySum(None, (), left_out, "no tally is valid")
     end = size + limits.OMISSION_NUMBERS
-    total = np.zeros(end + supplement_size, np.uint64)
+    last = locate_histogram(size)
+    total = np.zeros(last + histogram_size, np.uint64)
     if isinstance(terms, SiteTerms) and isinstance(terms.masks, PeerMasks):
         if (why := _explain_uncancelled_masks({site: tallies[site] for site in numbers}, terms)) is not None:
             return TallySum(None, tuple(numbers), left_out, why)
@@ -116,6 +130,8 @@ def sum_tallies(
         # The keeper's sum has to cover only what some client has sent.
         count = end if any(tallies[client].omissions for client in numbers) else size
         if any(tallies[client].supplement for client in numbers):
+            count = end + supplement_size
+        if any(tallies[client].histogram for client in numbers):
             count = len(total)
         try:
             masks = _fetch_mask_sum(keeper, terms, seeds, count)
@@ -136,7 +152,13 @@ def sum_tallies(
         total[end : end + len(values) - size] += values[size:]
     for values in known_omissions:
         total[size:end] += values
-    summed, omissions, supplement = np.split(total.view(np.int64), [size, end])
+    without_histogram = tuple(client for client in numbers if histogram_size and not tallies[client].histogram)
+    for client in numbers:
+        if encoded := tallies[client].histogram:
+            total[last:] += np.frombuffer(base64.b64decode(encoded), "<u8")
+    summed, omissions, supplement, _, histogram = np.split(
+        total.view(np.int64), [size, end, end + supplement_size, last]
+    )
     # Masks cancel only in the sum over all clients.
     supplements = sum(len(values) > size for values in numbers.values())
     is_hidden = terms.masks is not None and 0 < supplements < len(numbers)
@@ -144,7 +166,9 @@ def sum_tallies(
         summed = np.concatenate([summed, supplement])
     if (contradiction := contradiction_in(summed)) is not None:
         return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {contradiction}")
-    result = TallySum(summed, tuple(numbers), left_out, hides_supplement=is_hidden)
+    result = TallySum(summed, tuple(numbers), left_out, hides_supplement=is_hidden, without_histogram=without_histogram)
+    if histogram_size and not without_histogram:
+        result = replace(result, histogram=histogram)
     is_readable = bool(known_omissions) if terms.masks is None else len(known_omissions) == len(numbers)
     if not is_readable or not are_possible_omissions(omissions):
         return result
@@ -200,18 +224,22 @@ def _decode_tally(
     tally: Tally,
     size: int,
     supplement_size: int,
+    histogram_size: int,
     masks: Masks | PeerMasks | None,
     contradiction_in: Callable[[Int64], str | None],
 ) -> Uint64 | str:
     """Return a tally's numbers with any supplement, or why it is invalid."""
     try:
-        body, supplement = (base64.b64decode(one, validate=True) for one in (tally.numbers, tally.supplement or ""))
+        encoded = (tally.numbers, tally.supplement or "", tally.histogram or "")
+        body, supplement, histogram = (base64.b64decode(one, validate=True) for one in encoded)
     except binascii.Error:
         return "its tally is not base64"
     if len(body) != BYTES_PER_NUMBER * size:
         return f"its tally has {len(body)} bytes: expected {BYTES_PER_NUMBER * size}"
     if supplement and len(supplement) != BYTES_PER_NUMBER * supplement_size:
         return f"its tally's supplement has {len(supplement)} bytes: expected {BYTES_PER_NUMBER * supplement_size}"
+    if tally.histogram and len(histogram) != BYTES_PER_NUMBER * histogram_size:
+        return f"its tally's histogram has {len(histogram)} bytes: expected {BYTES_PER_NUMBER * histogram_size}"
     # A tally must have a seed exactly if its mask is for the keeper, and a context exactly if it is against peers.
     if (tally.seed is not None, tally.context is not None) != (isinstance(masks, Masks), isinstance(masks, PeerMasks)):
         return "its tally has a mask: expected none" if masks is None else "its tally has no mask: expected one"

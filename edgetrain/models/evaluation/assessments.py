@@ -30,6 +30,7 @@ from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, RMSE, is_score, main_metric, noise_words
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.evaluation.chance import scale_deviation
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_sources, name_source
 from edgetrain.models.evaluation.heads import combine_head_verdicts
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
@@ -47,9 +48,10 @@ FORECAST: Final = (
     "If the rows are readings over time, forecast them from their past: use a new task name and, "
     "for example, `--ahead 1h`."
 )
-PRIVATE: Final = (
-    "A private run publishes nothing else about its test examples, so the constant answer's score is unknown."
-)
+PRIVATE: Final = "A private run publishes no results by class, and not the constant answer's score."
+#: A score says next to nothing if its noise has a larger standard deviation, by `scale_deviation`.
+MAX_TELLING_DEVIATION: Final = 0.15
+TOO_NOISY: Final = "With that much noise, the test examples are too few to tell how good it is."
 
 
 def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy: str, *, is_private: bool) -> Verdict:
@@ -58,7 +60,9 @@ def judge_metrics(metrics: Mapping[str, float], deviation: float | None, remedy:
     `deviation` is the standard deviation of the privacy noise in them, if they have any.
     """
     metric = main_metric(metrics)
-    result = f"Its {name_metric(metric)} is {format_metric(metric, metrics[metric])}{noise_words(deviation)}."
+    result = f"Its {name_metric(metric)} is {format_metric(metric, metrics[metric])}{noise_words(metric, deviation)}."
+    if deviation is not None and scale_deviation(metric, metrics[metric], deviation) > MAX_TELLING_DEVIATION:
+        result += f" {TOO_NOISY}"
     unknown = PRIVATE if is_private else "It has no results by class; `edgetrain evaluate` measures them."
     return _judge_by_r2(metrics, result, unknown, remedy)
 

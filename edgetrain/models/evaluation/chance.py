@@ -19,6 +19,12 @@ def estimate_chance(examples: float, deviation: float = 0) -> float:
     return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
 
 
+def scale_deviation(metric: str, value: float, deviation: float) -> float:
+    """Return the standard deviation of a value's noise in the unit of margins: for most errors, as a fraction of it."""
+    facts = metric_of(metric)
+    return deviation / abs(value) if facts.is_error and not facts.is_share and value else deviation
+
+
 def estimate_margin(
     results: ModelResults | Findings | None, metrics: Mapping[str, float], other_metrics: Mapping[str, float]
 ) -> float | None:

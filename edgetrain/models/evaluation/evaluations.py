@@ -22,6 +22,7 @@ from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
 from edgetrain.contracts.verdicts import Verdict
@@ -29,6 +30,7 @@ from edgetrain.models.evaluation.chance import estimate_margin
 from edgetrain.models.evaluation.comparison import compare_metrics, explain_chance
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
+from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
 from edgetrain.notes import has_code
@@ -49,6 +51,7 @@ def describe_evaluation(
     examples: int,
     tested_by: TestedBy,
     deviation: float | None = None,
+    private_results: PrivateResults | None = None,
     notes: Sequence[str] = (),
     learner: str | None = None,
 ) -> Evaluation:
@@ -63,6 +66,7 @@ def describe_evaluation(
         examples: how many examples were measured.
         tested_by: where they were measured.
         deviation: the standard deviation of the noise that sites have added to the metrics.
+        private_results: what their score histograms have shown besides metrics.
         notes: sentences that are passed on to the result.
         learner: the name of the learner that has trained the version. It is needed for a network whose last layer
             `Linear` has solved, because the published spec of that does not name the learner.
@@ -70,7 +74,15 @@ def describe_evaluation(
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
     learner = learner if spec.learner is None else spec.learner.name
     # `is_federated` only makes the advice speak of rounds.
-    verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner, task=spec.task)
+    verdict = verdict_of(
+        metrics,
+        quality,
+        is_federated=True,
+        deviation=deviation,
+        private_results=private_results,
+        learner=learner,
+        task=spec.task,
+    )
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric = main_metric(metrics)
     remarks = list[str]()
@@ -98,6 +110,7 @@ def describe_evaluation(
         remarks += verdict.remarks
     else:  # a stronger model is not the remedy
         remarks += list_omission_remarks(quality, spec.task, is_noisy=deviation is not None)
+        remarks += list_private_remarks(private_results)
         if isinstance(quality, Assessment):
             remarks += list_threshold_remarks(quality.thresholds, quality)
     # Both the advice and that remark suggest another training, which would spend more of the privacy budget.
@@ -163,6 +176,7 @@ def describe_run_evaluation(
         examples=reported.examples,
         tested_by=tested_by,
         deviation=reported.deviation,
+        private_results=reported.private_results,
         notes=reported.remarks(),
     )
     # `measured_as` is set if the version does not fit the task's current program, and had to be measured another way.

@@ -26,6 +26,7 @@ RATIO_RULE: Final = (
     "The model answers the class with the largest probability divided by its threshold, "
     "so a class that reaches its threshold can still lose to another."
 )
+DISTORTED: Final = "Clipping and noise distort probabilities, so use them only to rank examples."
 NEXT_STEP: Final = (
     "For more finds or fewer false alarms, try another with `--threshold`, "
     "and publish it with `edgetrain models choose-thresholds`."
@@ -133,7 +134,7 @@ def _advise_on_miscalibration(fault: Miscalibration, found: Assessment, *, is_pr
             "which finds the rare classes with true probabilities, and train again."
         )
     if is_private:
-        return "Clipping and noise distort probabilities, so use them only to rank examples."
+        return DISTORTED
     if fault.label is None:
         return (
             "It has probably learned its training examples too closely: train for a shorter time, "

@@ -16,6 +16,7 @@ from edgetrain.contracts import Manifest, MetricSpread, ScoredModel, metric_of
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, is_score, main_metric
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults, find_effective
@@ -30,6 +31,7 @@ from edgetrain.models.evaluation.omissions import (
     list_omission_caveats,
     list_omission_remarks,
 )
+from edgetrain.models.evaluation.private_results import add_private_results
 from edgetrain.models.evaluation.probabilities import (
     describe_thresholds,
     list_threshold_remarks,
@@ -74,6 +76,7 @@ def verdict_of(
     is_federated: bool,
     is_private: bool = False,
     deviation: float | None = None,
+    private_results: PrivateResults | None = None,
     learner: str | None = None,
     task: str = "TASK",
     thresholds: Mapping[str, float] | None = None,
@@ -85,7 +88,8 @@ def verdict_of(
         quality: its results in detail. Without them, the verdict says only what the metrics show.
         is_federated: whether the advice speaks of rounds, and not of epochs.
         is_private: whether it was trained with differential privacy.
-        deviation: the standard deviation of the noise that sites have added to the metrics.
+        deviation: the standard deviation of the noise in the metrics.
+        private_results: what a score histogram has shown besides metrics.
         learner: the name of the learner that has trained it, if any.
         task: the task's name, for the advice on what devices or sites have left out.
         thresholds: a classifier's thresholds by class, if there is no `quality` that has them.
@@ -100,8 +104,9 @@ def verdict_of(
     else:
         return None
     verdict = warn_of_miscalibration(lead_with_lacking_classes(verdict, quality, task), is_private=is_private)
+    verdict = add_private_results(verdict, private_results)
     if not is_private:  # otherwise noise is the likelier cause
-        verdict = verdict.model_copy(update={"remarks": suggest_stronger_model(quality)})
+        verdict = verdict.model_copy(update={"remarks": (*verdict.remarks, *suggest_stronger_model(quality))})
     elif verdict.advice is not None:
         verdict = verdict.model_copy(update={"advice": f"{verdict.advice} {SPENDS_MORE}"})
     remarks = (*list_omission_remarks(quality, task, is_noisy=deviation is not None), *verdict.remarks)
@@ -184,6 +189,7 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
         is_federated=lineage.get("architecture") in ("federated", "simulated"),
         is_private=is_private(manifest) or SIMULATED_PRIVACY in lineage,
         deviation=lineage.get(METRICS_DEVIATION),
+        private_results=PrivateResults.from_lineage(lineage),
         learner=lineage.get("learner"),
         task=manifest.task,
         thresholds=lineage.get(THRESHOLDS),

@@ -15,7 +15,7 @@ from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import find_effective
-from edgetrain.models.evaluation.chance import estimate_chance
+from edgetrain.models.evaluation.chance import estimate_chance, scale_deviation
 from edgetrain.models.evaluation.comparison import is_worse
 
 #: The margins on very many examples: the difference for most metrics, and the fraction for an error with a unit.
@@ -25,7 +25,10 @@ PLACES: Final = {"sites": "at sites", "devices": "on devices"}
 
 
 def compute_margin(metric: str, examples: float, deviation: float = 0) -> float:
-    """Return the margin for `is_worse` beyond which a result on so many independent examples is clearly worse."""
+    """Return the margin for `is_worse` beyond which a result on so many independent examples is clearly worse.
+
+    `deviation` is that of any noise, by `scale_deviation`.
+    """
     facts = metric_of(metric)
     # `is_error` means that lower values are better, and `is_share` that they are from 0 to 1.
     margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
@@ -49,7 +52,7 @@ def judge_worsening(
     # The noise of the two results is independent, so their variances add.
     deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
     effective = find_effective(evaluation.verdict.quality or evaluation.verdict.assessment)
-    margin = compute_margin(metric, effective or evaluation.examples, deviation)
+    margin = compute_margin(metric, effective or evaluation.examples, scale_deviation(metric, expected or 0, deviation))
     place = PLACES.get(evaluation.tested_by, "in the cloud")
     result = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
     if expected is not None and is_worse(metric, value, expected, margin):

@@ -15,7 +15,7 @@ from edgetrain.contracts.metrics import BASELINES, choose_shared_score, metric_o
 from edgetrain.contracts.quality import BoxCounts
 from edgetrain.contracts.results import ModelResults, find_effective
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
-from edgetrain.models.evaluation.chance import estimate_chance
+from edgetrain.models.evaluation.chance import estimate_chance, scale_deviation
 from edgetrain.models.evaluation.comparison import is_worse
 
 #: The most classes of a yardstick that is stored or sent.
@@ -116,12 +116,11 @@ def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
 def _discount_chance(yardstick: Yardstick) -> Yardstick:
     """Return a yardstick whose metrics are worse by as much as chance may have improved them, if that is known."""
     examples = yardstick.independent_examples
-    chance = estimate_chance(examples, yardstick.deviation) if examples else 0
-    # An error has the unit of what is predicted, so its chance is a fraction of its value.
-    metrics = {
-        name: value + chance * abs(value) if metric_of(name).is_error else value - chance
-        for name, value in yardstick.metrics.items()
-    }
+    metrics = {}
+    for name, value in yardstick.metrics.items():
+        chance = estimate_chance(examples, scale_deviation(name, value, yardstick.deviation)) if examples else 0
+        # An error has the unit of what is predicted, so its chance is a fraction of its value.
+        metrics[name] = value + chance * abs(value) if metric_of(name).is_error else value - chance
     return yardstick.model_copy(update={"metrics": metrics})
 
 

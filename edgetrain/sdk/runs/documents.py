@@ -115,7 +115,7 @@ class RoundDocument(Document):
     )
     metrics_deviation: float | None = Field(
         default=None,
-        description="The standard deviation of the noise that sites have added to `metrics`; null if there is none.",
+        description="The standard deviation of the noise in `metrics`; null if there is none, or it is unknown.",
     )
     devices_wanted: int = Field(
         default=0, description="Number of updates of devices and browsers that the round has waited for."

@@ -312,7 +312,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set and about left-out examples, {masked}",
         "noisy_metrics": (
-            f"the numbers of right and wrong answers of a run's last model on the test set, with noise of ± "
+            f"counts of the answers, probabilities or errors of a run's last model on the test set, with noise of ± "
             f"{get_metrics_noise(policy, task) or 0:.1f}, {masked}; "
             f"{MEASUREMENTS} such answers would spend the whole budget"
         ),

@@ -20,6 +20,7 @@ from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, Yardstick
+from edgetrain.models.evaluation.chance import scale_deviation
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.models.evaluation.worsening import compute_margin
 from edgetrain.models.evaluation.yardsticks import compute_worth, find_shared_metric
@@ -100,7 +101,8 @@ def _explain_lower_result(new: Yardstick, old: Yardstick, whose: str) -> str | N
     # The smaller test set leaves more to chance. An unknown size is 0, and if both are unknown, the margin is widest.
     examples = min(filter(None, (new.independent_examples, old.independent_examples)), default=1)
     # `deviation` is that of the noise which sites have added to a result. The two noises are independent.
-    margin = compute_margin(metric, examples, hypot(new.deviation, old.deviation))
+    deviation = scale_deviation(metric, old.metrics[metric], hypot(new.deviation, old.deviation))
+    margin = compute_margin(metric, examples, deviation)
     if not is_worse(metric, new.metrics[metric], old.metrics[metric], margin):
         return None
     value = format_metric(metric, new.metrics[metric])

@@ -212,6 +212,7 @@ class RunFacts:
             is_federated=True,
             is_private=is_private,
             deviation=last.metrics_deviation,
+            private_results=last.private_results,
             learner=learner,
             task=self.record.task,
         )

@@ -52,8 +52,9 @@ def expected_updates(run: RunRecord) -> dict[ClientKind, int]:
 def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
     """Return what anyone may see of a round.
 
-    Of a private round that is only its epsilon and its metrics; StartRun has checked that those come from a source that
-    may be published. The new summary names what it keeps, so a field that is added later is hidden by default.
+    Of a private round that is only its epsilon, its metrics and its calibration; StartRun has checked that those come
+    from a source that may be published. The new summary names what it keeps, so a field that is added later is hidden
+    by default.
     """
     if not _is_private(run, summary):
         return summary
@@ -61,6 +62,8 @@ def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
         number=summary.number,
         updates=expected_updates(run),
         metrics=summary.metrics,
+        metrics_deviation=summary.metrics_deviation,
+        private_results=summary.private_results,
         epsilon=summary.epsilon,
         model_privacy=summary.model_privacy,
     )

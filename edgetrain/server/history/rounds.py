@@ -25,6 +25,7 @@ from edgetrain.contracts import (
     TicketRow,
     UpdateEntry,
 )
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.errors import ObjectNotFound
 from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import StateTable
@@ -65,6 +66,10 @@ class RoundSummary:
     reported: ReportedRound | None = None
     #: True if the cloud has not measured its model, and so `metrics` are the reported ones.
     has_reported_metrics: bool = False
+    #: The standard deviation of the noise in `metrics`, if they have any and it is known.
+    metrics_deviation: float | None = None
+    #: In a private run: what goes with `metrics`, if its model may be the published one.
+    private_results: PrivateResults | None = None
     #: From the selection of its clients to the evaluation of its model, or else to its closing.
     seconds: float = 0.0
     #: In a private run: the run's privacy loss until the end of this round.
@@ -76,11 +81,6 @@ class RoundSummary:
     def is_private(self) -> bool:
         return self.epsilon is not None
 
-    @property
-    def metrics_deviation(self) -> float | None:
-        """Return the standard deviation of the noise that sites have added to `metrics`, or None."""
-        return self.reported.deviation if self.reported is not None and self.has_reported_metrics else None
-
 
 def summary_of(
     closed: ClosedRound, evaluated: EvaluatedRound | None = None, reported: ReportedRound | None = None
@@ -90,6 +90,7 @@ def summary_of(
     What sites or devices have reported takes the place of metrics that the evaluation lacks.
     """
     measured = [record for record in (evaluated, reported) if record is not None]
+    scored = next((record for record in measured if record.metrics), None)
     ended_at = closed.closed_at if evaluated is None else evaluated.evaluated_at
     return RoundSummary(
         number=closed.round,
@@ -99,7 +100,9 @@ def summary_of(
         examples=closed.examples,
         train_loss=closed.train_loss,
         train_metrics=closed.train_metrics or {},
-        metrics=next((record.metrics for record in measured if record.metrics), {}),
+        metrics={} if scored is None else scored.metrics,
+        metrics_deviation=None if scored is None else scored.deviation,
+        private_results=None if scored is None else scored.private_results,
         spread=next((record.spread for record in measured if record.spread), {}),
         personal_spread=next((record.personal_spread for record in measured if record.personal_spread), {}),
         reported=reported,

@@ -33,11 +33,11 @@ def keep_numbers_whole(text: str) -> str:
 def metric(name: str, value: float | None, deviation: float | None = None) -> str:
     """Format a metric's value: a fraction in percent, anything else as a number.
 
-    `deviation` is the standard deviation of the noise that was added for privacy. It is shown only for a fraction.
+    `deviation` is the standard deviation of the noise that was added for privacy.
     """
     if value is None:
         return "-"
-    return keep_numbers_whole(format_metric(name, value)) + noise_words(deviation if metric_of(name).is_share else None)
+    return keep_numbers_whole(format_metric(name, value)) + noise_words(name, deviation)
 
 
 def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:

@@ -172,10 +172,14 @@ def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None,
         verdict.warning(facts.verdict),
     ]
     if evaluation is not None:
-        noise = noise_words(evaluation.metrics_deviation)
+        deviation = evaluation.metrics_deviation
         heading += [
             figures(
-                (heading_of(name, facts.client_means), numbers.metric(name, evaluation.metrics[name]), noise)
+                (
+                    heading_of(name, facts.client_means),
+                    numbers.metric(name, evaluation.metrics[name]),
+                    noise_words(name, deviation),
+                )
                 for name in numbers.metrics_in([evaluation.metrics])
             ),
             *(element("p", f"{note}.", class_="note") for note in evaluation.notes),
@@ -339,7 +343,8 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     """Return the key figures at the top of the report, each as (term, value, remark)."""
     last = facts.last
     metrics = {} if last is None else last.metrics
-    remark = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
+    remark = "" if last is None else f"after round {last.number}"
+    deviation = None if last is None else last.metrics_deviation
     shown: list[tuple[str, str, str]] = []
     # If the model was also measured on clients that it has not trained on, that score comes first.
     if (judged := facts.verdict) is not None and (new := judged.new_clients) is not None:
@@ -347,7 +352,11 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
         shown.append((heading_of(score, ()), numbers.metric(score, new.scores[score]), "for new clients"))
         remark = "for known clients"
     shown += [
-        (spell_metric(name) + means_words([name], facts.client_means), numbers.metric(name, metrics[name]), remark)
+        (
+            spell_metric(name) + means_words([name], facts.client_means),
+            numbers.metric(name, metrics[name]),
+            remark + noise_words(name, deviation),
+        )
         for name in numbers.metrics_in([metrics])
     ]
     accepted = sum(round_.accepted for round_ in facts.rounds)

@@ -8,7 +8,7 @@ Where the metrics come from depends on the run:
 - Usually, this step runs the model on the imported test set.
 - If a task reads its own data, each client's test set gives a *tally*: counts that are summed, and then turned into
   metrics.
-- A private run without a public test set publishes one metric, with noise.
+- A private run without a public test set publishes its score with noise (`private_scores.py`).
 - Sites and devices measure a model when they get it, one round later (`reported_metrics.py`).
 
 A run's *position* tells the state machine which round is next. It *hands over* if a new execution runs the remaining
@@ -18,7 +18,6 @@ the other gives the metrics. A *trainer* is a user's own training code, which ru
 The *index* describes the run's imported data.
 """
 
-import math
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
@@ -36,7 +35,6 @@ from edgetrain.contracts import (
     DataIndex,
     EvaluatedRound,
     ModelPointer,
-    ModelPrivacy,
     ReportedRound,
     RoundRequest,
     RowResult,
@@ -53,8 +51,7 @@ from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.bounds import list_local_statistics
-from edgetrain.federated.privacy.noisy_means import compute_noisy_means
-from edgetrain.federated.privacy.origins import count_measured_clients, has_public_test
+from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.thresholds import Thresholds
@@ -82,6 +79,7 @@ from edgetrain.server.rounds.budget import compute_running_cost
 from edgetrain.server.rounds.evaluate_version import evaluate_version
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_threshold_change
 from edgetrain.server.rounds.position import find_run_position
+from edgetrain.server.rounds.private_scores import check_probabilities, measure_clients_privately
 from edgetrain.server.rounds.reported_metrics import record_reported_metrics
 from edgetrain.server.rounds.reported_rows import find_reported_rows
 from edgetrain.server.rounds.run_folds import add_new_clients
@@ -109,9 +107,6 @@ Model = dict[str, npt.NDArray[np.float32]]
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
 #: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
 MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
-#: The round number that seeds the sample of evaluation clients.
-#: Cohorts use rounds from 1 on, so this sample is independent of them.
-EVALUATION_SAMPLE_ROUND = 0
 
 
 def evaluate_model(
@@ -328,12 +323,13 @@ def _evaluate_round(
     clients = _evaluate_on_clients(stores, sessions, program, run, index, model, number)
     # The branches are the sources of metrics that the module's docstring lists. Without test examples there are none.
     statistics = None
+    deviation = None
+    private_results = None
+    examples = None
     if not index.test_examples:
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
-        metrics = _compute_private_metric(
-            sessions, program, run, index, model, number, closed.privacy.model if closed.privacy else None
-        )
+        metrics, deviation, private_results = measure_clients_privately(sessions, program, run, index, model, closed)
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
         tallies = _collect_client_tallies(sessions, programs, run, index, closed, measure)
         metrics = metrics_of(program.spec, np.sum([*tallies.values()], axis=0), detailed=True)
@@ -362,6 +358,8 @@ def _evaluate_round(
     # Choosing thresholds takes another pass over the validation images, which only a published model needs.
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
     thresholds = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
+    if may_be_published and run.is_protected and examples is not None:
+        private_results = check_probabilities(stores, program, run, index, model, examples)
     # A detector reports objects from `min_score` on, and a detection below `doubt_score` is doubtful.
     min_score, doubt_score = thresholds or (None, None)
     evaluated_at = clock()
@@ -380,6 +378,8 @@ def _evaluate_round(
         best=best,
         is_reported=run.is_reported,
         threshold_change=change,
+        deviation=deviation,
+        private_results=private_results,
     )
 
 
@@ -425,47 +425,6 @@ def compute_client_tally(
         raise type(error)(f"on the test set of client {test.client}: {error}") from error
 
 
-def _compute_private_metric(
-    sessions: ClientSessions,
-    program: Program,
-    run: RunRecord,
-    index: DataIndex,
-    model: Model,
-    number: int,
-    privacy: ModelPrivacy | None,
-) -> dict[str, float]:
-    """Return the task's first metric as a mean over sampled clients' own test sets, with noise for privacy.
-
-    The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no
-    test set, or if the metric is undefined or the model diverges on its examples.
-    """
-    noise = privacy.share.metric_noise if privacy is not None and privacy.is_measured else None
-    if noise is None or run.input.privacy is None:
-        return {}
-    name = program.spec.metrics[0]
-    # The noise needs values from 0 to 1. So an error is divided by `max_error`, and a larger one is clipped.
-    max_value = run.input.privacy.max_error or 1.0
-    tests = {member.client: member for member in index.client_tests}
-    count = count_measured_clients(run.origins, len(index.clients))
-
-    def measure_client(client: str) -> float:
-        if client not in tests:
-            return math.nan
-        data = sessions.open_stores(run.run_id, client).data
-        x, y = _read_examples(data, program, tests[client].key, tests[client].sha256)
-        try:
-            return metrics_on(program, model, after_round(x, number), y, only_defined=True).get(name, math.nan)
-        except ModelDiverged:
-            return math.nan
-
-    values = [
-        measure_client(member.client)
-        for member in sampling.select_uniform_sample(index.clients, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
-    ]
-    # The values are passed as [clients, 1 group, 1 number], and the result is [1, 1]. NaN leaves a client out.
-    return {name: max_value * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / max_value, noise)[0, 0])}
-
-
 def _evaluate_on_clients(
     stores: RoundStores,
     sessions: ClientSessions,
@@ -485,7 +444,7 @@ def _evaluate_on_clients(
     # A base version that knows test examples may know those of the clients, too.
     if is_personal and not count and run.input.privacy is None and run.known_tests is None:
         count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
-    sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
+    sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, sampling.EVALUATION_SAMPLE_ROUND)
     client_side = (
         create_client_side(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
     )

@@ -85,7 +85,8 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     files = _build_version_files(stores, run, kept_round, min_score)
     measured = find_record(stores.runs, keys.round_quality(run.run_id, kept_round.results_round), RunQuality)
     quality = None if measured is None else measured.quality
-    metrics = kept_round.metrics or reported.metrics
+    scored = kept_round if kept_round.metrics else reported
+    metrics = scored.metrics
     spec = read_spec(stores, run.task, run.program_id)
     lineage_fields = make_threshold_lineage(spec, run.thresholds)
     if kept_round.thresholds_since is not None:
@@ -98,15 +99,16 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     # A trainer's detector has no file for its threshold, so the lineage holds it.
     if run.trainer is not None and spec.kind == "detection":
         lineage_fields[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
+    if scored.deviation is not None:
+        lineage_fields[METRICS_DEVIATION] = scored.deviation
+    if scored.private_results is not None:
+        lineage_fields |= scored.private_results.to_lineage()
     # In a run with `example_privacy`, this adds the epsilon, and removes the data's id, which is a checksum of them.
     lineage = add_example_lineage(
         _build_lineage(run, kept_round, files, lineage_fields, quality, metrics), run, kept_round.closed.round
     )
     if (choice := read_round_choice(stores.runs, run, row)) is not None:
         lineage |= choice.to_lineage()
-    if not kept_round.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
-        # The standard deviation of the noise that sites have added to the metrics.
-        lineage[METRICS_DEVIATION] = reported.deviation
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
         # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run

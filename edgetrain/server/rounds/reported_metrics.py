@@ -8,8 +8,9 @@ Clients also count their *omissions*, the examples that they could not use. Test
 are counted as wrong, so that leaving them out does not improve the metrics.
 
 The last evaluation also gives details: *findings*, which say what a detector finds at its threshold, or for other
-models an *assessment*, with results such as those by class. A run that `is_evaluation` has no rounds, and only measures
-a published version.
+models an *assessment*, with results such as those by class. In a private run, sites add a *score histogram*
+to it (`models/runtime/metrics/score_histograms.py`). A run that `is_evaluation` has no rounds, and only measures a
+published version.
 """
 
 from collections.abc import Mapping
@@ -21,12 +22,14 @@ from edgetrain import keys, limits
 from edgetrain.contracts import ClientEvaluation, ClosedRound, ReportedRound, RoundRequest, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.omissions import Omissions, OmissionUnit
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.sums.omissions import decode_omissions, hide_small_omissions
 from edgetrain.federated.sums.tallies import TallySum, sum_tallies
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.models.evaluation.kept_thresholds import set_thresholds
+from edgetrain.models.evaluation.private_results import describe_earlier_sites
 from edgetrain.models.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.models.runtime.metrics.lacking_examples import (
     correct_assessment,
@@ -35,6 +38,7 @@ from edgetrain.models.runtime.metrics.lacking_examples import (
     find_factors,
 )
 from edgetrain.models.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
+from edgetrain.models.runtime.metrics.score_histograms import histogram_size, read_histogram
 from edgetrain.models.runtime.metrics.tallies import (
     Tally,
     assess_tally,
@@ -49,7 +53,7 @@ from edgetrain.models.runtime.metrics.tallies import (
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, read_threshold_change
 from edgetrain.server.rounds.participants import get_awaited_participants
 from edgetrain.server.rounds.participants.base import MetricReports
-from edgetrain.server.rounds.participants.measuring import wants_metrics
+from edgetrain.server.rounds.participants.measuring import wants_histogram, wants_metrics
 from edgetrain.server.rounds.run_thresholds import read_version_threshold, resolve_threshold
 from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.storage.base import find_record, write_record
@@ -82,7 +86,9 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     # This also selects the tallies' layout. With `constant_box`, a detector's tally has further counts for a trivial
     # baseline. Only devices send them, because sites keep the layout of earlier releases.
     from_devices = not run.input.sites
-    summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
+    is_final = reports.terms.work == "evaluate"
+    has_histograms = is_final and wants_histogram(run, spec)
+    summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices, has_histograms=has_histograms)
     total = summed.total
     # Client -> why its tally is not in the sum. These are whole tallies, unlike the omissions.
     left_out = {**reports.left_out, **summed.left_out}
@@ -102,23 +108,26 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     if total is None:
         return make_record(metrics={}, examples=0, why=_explain_missing_metrics(run, reports, summed, left_out))
 
-    # Sites with a privacy budget add noise to their counts, from which only the accuracy can be estimated.
+    # Sites with a privacy budget add noise. The metrics then follow from the sum of their score histograms.
     is_noisy = not from_devices and has_noise(spec, total)
+    from_histogram = None if summed.histogram is None else read_histogram(spec, summed.histogram)
+    private_results = None if from_histogram is None else from_histogram.details
+    if summed.without_histogram:
+        private_results = PrivateResults(earlier_sites=summed.without_histogram)
     deviation = None
     findings = None
     assessment = None
     if not is_noisy:
         metrics = metrics_of(spec, total, constant_box=from_devices)
-    elif (noisy := noisy_accuracy_of(spec, total)) is not None:
+    elif (noisy := from_histogram or noisy_accuracy_of(spec, total)) is not None and noisy.metrics:
         metrics = noisy.metrics
         deviation = noisy.deviation
     else:
-        metrics = {}
+        return make_record(metrics={}, examples=examples_of(total), why=_explain_missing_score(summed))
     # Only a detector has these: the score from which it reports a detection, and that below which one is doubtful.
     min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
 
     # Only the last evaluation, of the model that is published, also gets findings or an assessment.
-    is_final = reports.terms.work == "evaluate"
     omissions = None if is_noisy else _read_omissions(stores, run, spec, summed, number)
     if is_final and spec.kind == "detection":
         if run.input.is_evaluation:
@@ -152,6 +161,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     return make_record(
         metrics=metrics,
         deviation=deviation,
+        private_results=private_results,
         examples=examples_of(total) + wrong,
         omissions=omissions,
         min_score=min_score,
@@ -204,13 +214,16 @@ def _get_measured_round(request: RoundRequest) -> int:
     return request.round if request.is_last else request.round - 1
 
 
-def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricReports, *, from_devices: bool) -> TallySum:
+def _sum_valid_tallies(
+    stores: RoundStores, spec: TaskSpec, reports: MetricReports, *, from_devices: bool, has_histograms: bool
+) -> TallySum:
     """Sum the tallies that do not contradict themselves.
 
     If there is no usable sum, `total` is None and `why` has the reason.
     """
     size = tally_size(spec, constant_box=from_devices)
     further = supplement_size(spec, constant_box=from_devices)
+    cells = histogram_size(spec) if has_histograms else 0
 
     def find_tally_problem(tally: Tally) -> str | None:
         if not from_devices and has_noise(spec, tally):
@@ -218,7 +231,7 @@ def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricRepor
         return contradiction_in(spec, tally, constant_box=from_devices)
 
     try:
-        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem, further)
+        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem, further, cells)
     except MasksRefused as error:
         summed = TallySum(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
     if summed.total is not None and examples_of(summed.total) < 1:
@@ -237,6 +250,13 @@ def _list_client_evaluations(reports: MetricReports) -> tuple[ClientEvaluation, 
         )
         for site, report in reports.own.items()
     )
+
+
+def _explain_missing_score(summed: TallySum) -> str:
+    """Explain why a sum of noisy tallies gives no metric."""
+    if summed.without_histogram:
+        return describe_earlier_sites(summed.without_histogram)
+    return "the test examples are too few to tell the model's errors from the noise"
 
 
 def _explain_missing_metrics(

@@ -174,6 +174,9 @@ def _add_measurement(lineage: Mapping[str, Any], measurement: Measurement) -> di
         added |= add_caveats(reported.assessment, reported.caveats).to_lineage()
     if reported.deviation is not None:
         added[METRICS_DEVIATION] = reported.deviation
+    # Thresholds change no probability, so the earlier calibration stays unless there is a new one.
+    if reported.private_results is not None:
+        added |= reported.private_results.to_lineage()
     # A private version names no data set, because an id is a checksum of the clients' data.
     if "dataset_id" in lineage and measurement.dataset_id not in (None, lineage["dataset_id"]):
         added[TEST_DATASET] = measurement.dataset_id

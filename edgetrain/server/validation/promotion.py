@@ -10,8 +10,8 @@ its result is no worse. `places.py` has the rules for where versions may be meas
 from edgetrain.contracts import DataIndex, RunInput, SiteNeeds, TaskSpec
 from edgetrain.contracts.records import ComparedAt
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
+from edgetrain.federated.privacy.noisy_scores import NO_NOISY_SCORE, find_noisy_score
 from edgetrain.federated.privacy.origins import PUBLIC_TEST
-from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.server.validation.context import RunContext
 from edgetrain.server.validation.places import (
     WORDS,
@@ -64,9 +64,9 @@ def check_promotion(
         refusal = f"promote: the result cannot be compared with the live version {rival}, because"
         if place is None:
             raise InvalidRunInput(f"{refusal} {explain_missing_place(wanted)}: {later}")
-        # With privacy for single examples, sites share only a noisy accuracy, so the task needs that metric.
-        if wanted.example_privacy is not None and find_noisy_metric(spec) is None:
-            raise InvalidRunInput(f"{refusal} sites add noise only to an accuracy, which the task lacks: {later}")
+        # With privacy for single examples, sites share only a noisy histogram, which has to give a score.
+        if wanted.example_privacy is not None and find_noisy_score(spec) is None:
+            raise InvalidRunInput(f"{refusal} {NO_NOISY_SCORE}: {later}")
         # These sites have room for the training, but not for measuring afterwards.
         short = [use.site for use in (needs or SiteNeeds()).budgets if use.lacks == "metrics"]
         if short:

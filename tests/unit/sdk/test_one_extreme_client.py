@@ -16,6 +16,8 @@ from edgetrain.datasets.tables import public_columns
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.models.runtime import private_steps, updates
+from edgetrain.models.runtime.metrics.calibration_cells import CALIBRATION_CELLS
+from edgetrain.models.runtime.metrics.score_histograms import UNIT
 from edgetrain.models.runtime.native import engine
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
@@ -28,7 +30,7 @@ from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.runs.list_tasks import list_tasks
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
-from edgetrain.server.rounds import evaluate_model
+from edgetrain.server.rounds import private_scores
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.rounds.train_client import ProgramCache, train_client
 from edgetrain.server.state.run_history import read_run_record
@@ -188,8 +190,10 @@ def test_the_data_reach_the_public_only_through_the_noisy_sums(tmp_path, monkeyp
     monkeypatch.setattr(
         updates, "privatize_update", lambda delta, *_: {name: np.zeros_like(part) for name, part in delta.items()}
     )
-    for module in (public_columns, evaluate_model):
-        monkeypatch.setattr(module, "compute_noisy_means", lambda values, _: np.full(values.shape[1:], 0.25))
+    monkeypatch.setattr(public_columns, "compute_noisy_means", lambda values, _: np.full(values.shape[1:], 0.25))
+    # No noise, 300 wrong and 100 right answers, and the same sum in all cells for the calibration.
+    histogram = np.array([0, 300, 100, *[10] * CALIBRATION_CELLS]) * UNIT
+    monkeypatch.setattr(private_scores, "add_noise", lambda *_: histogram)
     both = []
     for name in ("extreme", "usual"):
         write_people(tmp_path / name / "people", is_extreme=name == "extreme")
@@ -197,7 +201,8 @@ def test_the_data_reach_the_public_only_through_the_noisy_sums(tmp_path, monkeyp
         assert federation.runs.find(keys.update("run", 1, f"person-{CLIENTS - 1}")) is not None
         both.append(published)
     extreme, usual = both
-    assert json.loads(usual["/models/pay/latest"])["metrics"] == {"accuracy": 0.25}
+    assert json.loads(usual["/models/pay/latest"])["metrics"] == {"accuracy": pytest.approx(0.25)}
+    assert json.loads(usual["/models/pay/latest"])["lineage"]["private_results"]["calibration"]["groups"]
     assert extreme.keys() == usual.keys()
     assert [name for name in usual if extreme[name] != usual[name]] == []
 

@@ -32,6 +32,7 @@ from edgetrain.federated.invitations import (
     is_invited,
 )
 from edgetrain.federated.protocol.features import (
+    HISTOGRAM,
     LEARNER,
     LEGACY_FEATURES,
     METRICS,
@@ -347,6 +348,7 @@ def ticket_of(
         measuring=measuring,
         wants_omissions=OMISSIONS in features,
         wants_supplement=SUPPLEMENT in features,
+        wants_histogram=row.wants_histogram and HISTOGRAM in features,
         requires=list_required_features(row) if names_features else (),
         deadline=format_deadline(row),
         seconds=row.deadline - now,

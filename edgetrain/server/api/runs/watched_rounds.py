@@ -340,7 +340,8 @@ def shown_of(metrics: Collection[str], deviation: float | None = None, means: Co
     name = main_metric([*metrics])  # without their values, so that all rounds show the same one
     metric = metric_of(name)
     return ShownMetric(
-        name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation) + means_words([name], means)}
+        name=name,
+        **asdict(metric) | {"title": metric.title + noise_words(name, deviation) + means_words([name], means)},
     )
 
 

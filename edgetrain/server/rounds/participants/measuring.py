@@ -15,8 +15,9 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from edgetrain import limits
-from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord
+from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord, TaskSpec
 from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
+from edgetrain.federated.privacy.noisy_scores import has_probabilities
 
 #: Why a site or a device that would ignore the model's thresholds is left out of the metrics.
 TOO_OLD: Final = "its Edgetrain is too old for this model, which decides by thresholds: upgrade it"
@@ -31,7 +32,7 @@ def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
         return None
     nonce = hashlib.sha256(f"{work}/{run.masks.nonce}".encode()).hexdigest()[: len(run.masks.nonce)]
     if work == "evaluate" and run.site_needs is not None and run.site_needs.noisy:
-        # Some sites will add noise, so all must count only right and wrong answers. Sites read that from the nonce
+        # Some sites will add noise, so all must send the counts of a noisy tally. Sites read that from the nonce
         # (`wants_noisy_tally`), because earlier ones would refuse a new field. The masks follow from the nonce, so a
         # tally of the other kind cannot enter the sum.
         nonce = NOISY_TALLY_MARK + nonce[len(NOISY_TALLY_MARK) :]
@@ -45,6 +46,16 @@ def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
     """
     # `is_reported` means that the run asks sites or devices for metrics at all.
     return run.is_reported and (work == "evaluate" or number > 1)
+
+
+def wants_histogram(run: RunRecord, spec: TaskSpec) -> bool:
+    """Return whether the sites add a score histogram to their tallies of the run's last model.
+
+    With noise, the metrics follow from it. In a private run without, it only shows whether probabilities are true.
+    """
+    if run.site_needs is not None and run.site_needs.noisy:
+        return True
+    return run.input.sites_report and run.input.example_privacy is not None and has_probabilities(spec)
 
 
 def build_measuring_request(

@@ -33,6 +33,7 @@ from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, read_threshold_change
 from edgetrain.server.rounds.participants.base import CollectedUpdates, choose_concurrency, judge_receipt
+from edgetrain.server.rounds.participants.measuring import wants_histogram
 from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.storage.base import ObjectStore, open_current, read_record, sha256_of
 
@@ -138,6 +139,7 @@ def build_open_round(
         # A feature is something that a client has to support in order to join.
         program_features=tuple(name for name in run.program_features if request.is_last or name != THRESHOLDS),
         has_thresholds=THRESHOLDS in run.program_features,
+        wants_histogram=request.is_last and wants_histogram(run, read_spec(stores, run.task, run.program_id)),
     )
 
 

@@ -13,7 +13,7 @@ from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunR
 from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
-from edgetrain.models.runtime.metrics import noisy_tallies, tallies
+from edgetrain.models.runtime.metrics import noisy_tallies, score_histograms, tallies
 from edgetrain.server.api.runs.watched_rounds import shown_of
 from edgetrain.server.history.rounds import RunHistory
 from edgetrain.server.state.run_history import read_run_record
@@ -170,8 +170,8 @@ def test_noisy_metrics_need_a_budget_and_exclude_exact_ones(
         operator.sites["north"].allow(site, shares=shares)
 
 
-def test_a_task_without_an_accuracy_gets_no_metrics_and_pays_for_none(operator: Operator) -> None:
-    put_program(operator.stores, "p2", made=(spec := SPEC.model_copy(update={"metrics": ("auc",)})))
+def test_a_task_without_a_noisy_score_gets_no_metrics_and_pays_for_none(operator: Operator) -> None:
+    put_program(operator.stores, "p2", made=(spec := SPEC.model_copy(update={"metrics": ("hinge",)})))
     files = (
         operator.stores.models.find(keys.program_file("toy", "p2", name))
         for name in (keys.PROGRAM_FILE, keys.SPEC_FILE)
@@ -205,6 +205,11 @@ def test_the_chosen_noise_is_for_the_tasks_sampling_rate(operator: Operator) -> 
     assert compute_rdp_epsilon([(client.example_privacy, 2 * 2)], north.policy.delta) == pytest.approx(8, rel=0.01)
 
 
+def noisy_tally_of(program: ToyProgram, weights: dict, x: np.ndarray, y: np.ndarray, noise: float) -> np.ndarray:
+    histogram = score_histograms.count_examples(program, weights, x, y)
+    return noisy_tallies.noisy_tally_of(SPEC, score_histograms.add_noise(histogram, noise))
+
+
 def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None:
     x, y = examples_of("north", 400)
     exact = tallies.tally_of(ToyProgram(), WEIGHTS, x[:200], {"label": y[:200]})
@@ -212,14 +217,14 @@ def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None
         noisy_tallies.noisy_accuracy_of(
             SPEC,
             exact
-            + noisy_tallies.noisy_tally_of(ToyProgram(), WEIGHTS, x[200:300], y[200:300], 3)
-            + noisy_tallies.noisy_tally_of(ToyProgram(), WEIGHTS, x[300:], y[300:], 4),
+            + noisy_tally_of(ToyProgram(), WEIGHTS, x[200:300], y[200:300], 3)
+            + noisy_tally_of(ToyProgram(), WEIGHTS, x[300:], y[300:], 4),
         )
         for _ in range(150)
     ]
     true = float(np.mean((x.sum(1) > 0) == y))
     values = [one.metrics["accuracy"] for one in found]
-    deviation = 5 * math.hypot(true, 1 - true) / 400
+    deviation = 5 / score_histograms.SCORE_WEIGHT * math.hypot(true, 1 - true) / 400
     assert np.mean([one.deviation for one in found]) == pytest.approx(deviation, rel=0.02)
     # Both bounds are six standard errors.
     assert np.mean(values) == pytest.approx(true, abs=6 * deviation / math.sqrt(150))
@@ -235,21 +240,23 @@ def test_an_example_that_the_model_cannot_take_counts_as_wrong_but_other_faults_
 
     x, y = examples_of("north", 21)
     x[[0, 13], 0] = 999
-    tally = noisy_tallies.noisy_tally_of(WithKnownIds(), WEIGHTS, x, y, 0)
+    tally = noisy_tally_of(WithKnownIds(), WEIGHTS, x, y, 0)
     right = np.delete((x.sum(1) > 0) == y, [0, 13]).sum()
     assert noisy_tallies.noisy_accuracy_of(SPEC, tally).metrics == {"accuracy": pytest.approx(right / 21)}
     with pytest.raises(DataInvalid, match="does not fit"):
-        noisy_tallies.noisy_tally_of(WithKnownIds(), {}, x, y, 0)
+        noisy_tally_of(WithKnownIds(), {}, x, y, 0)
 
 
 def test_only_the_noisy_counts_depend_on_the_examples_and_an_earlier_deployment_rejects_them(monkeypatch) -> None:
-    monkeypatch.setattr(noisy_tallies, "discrete_gaussian", lambda *_: np.array([-2, 5]))
+    noise = np.zeros(score_histograms.histogram_size(SPEC) - 1, np.int64)
+    noise[:2] = np.array([5, -2]) * score_histograms.SCORE_WEIGHT * score_histograms.UNIT
+    monkeypatch.setattr(score_histograms, "discrete_gaussian", lambda *_: noise)
     x, y = examples_of("north", 3)
     x[0] = np.inf
     with np.errstate(invalid="ignore"):
-        tally = noisy_tallies.noisy_tally_of(ToyProgram(), WEIGHTS, x, y, 3)
+        tally = noisy_tally_of(ToyProgram(), WEIGHTS, x, y, 3)
     right = int(((x.sum(1) > 0) == y)[1:].sum())
-    empty = noisy_tallies.noisy_tally_of(ToyProgram(), WEIGHTS, x[:0], y[:0], 3)
+    empty = noisy_tally_of(ToyProgram(), WEIGHTS, x[:0], y[:0], 3)
     assert (tallies.examples_of(tally), tallies.examples_of(empty)) == (6, 3)
     assert tallies.mean_in(SPEC, tally, "accuracy", 1) == right - 2
     assert np.array_equal(tallies.with_sum(SPEC, tally, "accuracy", -2)[1:], empty[1:])

@@ -15,6 +15,7 @@ from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SiteInvalid, WorkRefused
 from edgetrain.federated.sums.tallies import sum_tallies
 from edgetrain.models.runtime.metrics import tallies, tally_layout
+from edgetrain.models.runtime.metrics.score_histograms import histogram_size
 from edgetrain.sdk.sites.asking import Questions
 from edgetrain.server.rounds.participants import site_rounds
 from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
@@ -56,6 +57,7 @@ def sum_last_tallies(operator: Operator):
         terms,
         operator.stores.keeper,
         supplement_size=tallies.supplement_size(SPEC),
+        histogram_size=histogram_size(SPEC),
     )
 
 

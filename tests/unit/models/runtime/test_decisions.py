@@ -12,6 +12,7 @@ from edgetrain.models.inference.quantities import measure_answers as count_answe
 from edgetrain.models.runtime.frozen import measure_answers
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_accuracy_of, noisy_tally_of
+from edgetrain.models.runtime.metrics.score_histograms import count_examples
 from edgetrain.models.runtime.metrics.tallies import assess_on, metrics_of, tally_of
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 
@@ -61,7 +62,7 @@ def test_metrics_and_tallies_count_the_predicted_classes():
     y = {"label": Y}
     assert evaluate(program, WEIGHTS, X, y) == pytest.approx(EXPECTED)
     assert metrics_of(RARE, tally_of(program, WEIGHTS, X, y)) == pytest.approx(EXPECTED, abs=2e-3)
-    noisy = noisy_accuracy_of(RARE, noisy_tally_of(program, WEIGHTS, X, Y, 0))
+    noisy = noisy_accuracy_of(RARE, noisy_tally_of(RARE, count_examples(program, WEIGHTS, X, Y)))
     assert noisy.metrics == {"accuracy": pytest.approx(EXPECTED["accuracy"])}
 
 

@@ -17,14 +17,15 @@ export const VERDICT_TITLE = "How good it is";
 export function verdictParts(verdict: Verdict, choose: ChooseRow | null = null): readonly HTMLElement[] {
   const { is_poor: isPoor, summary, training, warning, advice, remarks, assessment } = verdict;
   const sentences = [training, advice, ...remarks].flatMap((one) => (one === null ? [] : [paragraph(one)]));
+  const warnings = warning === null ? [] : [paragraph(warning, "warning")];
   if (assessment === null) {
     return [
       paragraph(summary, isPoor ? "warning" : ""),
+      ...(verdict.calibration === null ? [] : warnings),
       ...sentences,
       ...rankClients(verdict.quality?.test.by_client ?? null),
     ];
   }
-  const warnings = warning === null ? [] : [paragraph(warning, "warning")];
   const plots = [...assessment.plotted].map(([name, answers]) => answersChart(name, answers));
   const tables = tabulate(assessment, assessment.new_clients === null ? "" : " (known clients)");
   const ranking = rankClients(assessment.by_client);

@@ -35,6 +35,7 @@ export async function showVersion(screen: Screen, task: string, number: number):
     quality: _,
     assessment: _assessment,
     probabilities: _trades,
+    private_results: _calibration,
     client_means: _means,
     solved_layer: _layer, // only devices need it
     run_id: run,
