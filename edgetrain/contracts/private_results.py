@@ -41,6 +41,7 @@ class PrivateResults(Contract):
 
     calibration: Calibration | None = None
     max_error: float | None = optional("The score leaves out larger errors, which the noise hides.")
+    by_clients: bool = Field(default=False, description="True if each client has the weight of one example.")
     earlier_sites: tuple[Identifier, ...] = Field(
         default=(), description="Sites whose release sends no score histogram, so that there is no sum of them."
     )

@@ -376,7 +376,9 @@ def _measure_exactly(
         counts, supplement = tallies.split_supplement(program.spec, tally, constant_box=constant_box)
         is_wanted = order.model is not None and order.model.wants_supplement
         histogram = None
-        if order.wants_histogram and has_histogram(program.spec) and not isinstance(program, SelfTrainingProgram):
+        # With `wants_noisy_tally`, the caller replaces this tally.
+        is_counted = order.wants_histogram and not order.terms.wants_noisy_tally and has_histogram(program.spec)
+        if is_counted and not isinstance(program, SelfTrainingProgram):
             histogram = _count_histogram(program, base, examples)
         shared_tally = encode_tally(
             counts, order.terms, order.site, order.peers, omitted, supplement if is_wanted else None, histogram

@@ -35,7 +35,7 @@ WAKE_PREFIX: Final = "edgetrain-site-"
 #: Whether the mask keeper is in the operator's account -> the first character of an invitation's code. A code without a
 #: mark never begins with one of these digits. A new field instead would make earlier sites refuse every invitation.
 KEEPER_MARKS: Final = {True: "0", False: "1"}
-#: The nonce begins with this if some sites add noise to their tallies, so that all count only right and wrong answers.
+#: The nonce begins with this if some sites add noise to their tallies, so that all send the counts of a noisy tally.
 #: The masks are derived from the nonce, so a tally with the usual layout never enters such a sum. A new field instead
 #: would make earlier sites refuse the work.
 NOISY_TALLY_MARK: Final = "0" * 12
@@ -150,7 +150,7 @@ class SiteTerms(Contract):
 
     @property
     def wants_noisy_tally(self) -> bool:
-        """Return whether the masked tallies may count only right and wrong answers, because some sites add noise."""
+        """Return whether the masked tallies may have only the counts of a noisy one, because some sites add noise."""
         return self.masks is not None and self.masks.nonce.startswith(NOISY_TALLY_MARK)
 
 

@@ -5,12 +5,21 @@ Examples that share a source, such as a person, are worth fewer independent ones
 
 import math
 from collections.abc import Mapping
+from typing import Final
 
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, find_effective
+
+#: A smaller difference, in standard deviations of its noise, decides nothing.
+MIN_NOISY_DIFFERENCE: Final = 2
+
+
+def is_hidden_by_noise(value: float, other: float, deviation: float) -> bool:
+    """Return whether noise with this standard deviation may explain the difference between two scores."""
+    return abs(value - other) < MIN_NOISY_DIFFERENCE * deviation
 
 
 def estimate_chance(examples: float, deviation: float = 0) -> float:

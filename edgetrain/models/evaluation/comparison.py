@@ -16,11 +16,11 @@ from edgetrain.common.text.figures import format_apart, format_metric, name_metr
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
-from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
+from edgetrain.contracts.metrics import METRICS_DEVIATION, TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
-from edgetrain.models.evaluation.chance import estimate_margin
+from edgetrain.models.evaluation.chance import estimate_margin, is_hidden_by_noise
 from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
 from edgetrain.models.evaluation.verdicts import (
@@ -99,7 +99,14 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
     chance = explain_published_chance(new, new.metrics, old.metrics)
     return compare_metrics(
-        new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data, caveats=caveats, chance=chance
+        new.version,
+        new.metrics,
+        old.version,
+        old.metrics,
+        is_same_data=is_same_data,
+        caveats=caveats,
+        chance=chance,
+        deviation=math.hypot(*(one.lineage.get(METRICS_DEVIATION) or 0 for one in (new, old))),
     ).model_copy(update={"interface_change": change})
 
 
@@ -179,6 +186,7 @@ def compare_metrics(
     remedy: str = REMEDY,
     caveats: Sequence[str] = (),
     chance: str | None = None,
+    deviation: float = 0,
 ) -> Comparison:
     """Compare a version with another one by the first score that both have; by the loss if they share no other.
 
@@ -191,6 +199,7 @@ def compare_metrics(
         remedy: ends the sentence which says that the examples may differ.
         caveats: sentences that are added to the summary.
         chance: the sentence of `explain_chance`, if chance may explain the difference.
+        deviation: the standard deviation of the noise in the difference. No version is worse by noise alone.
     """
     metric = choose_shared_score(metrics, other_metrics)
     if metric is None:
@@ -204,7 +213,8 @@ def compare_metrics(
         )
     value = metrics[metric]
     other_value = other_metrics[metric]
-    worse = is_worse(metric, value, other_value)
+    is_hidden = is_hidden_by_noise(value, other_value, deviation)
+    worse = not is_hidden and is_worse(metric, value, other_value)
     shown, other_shown = format_apart(metric, value, other_value)
     if worse:
         relation = "worse than"
@@ -217,6 +227,11 @@ def compare_metrics(
     summary = f"Version {version} {verb} {scores} on the same test examples."
     if not is_same_data:
         summary = f"Version {version} seems {scores}. They may have been measured on different examples{remedy}."
+    if is_hidden:
+        summary = (
+            f"The noise hides whether version {version} is better or worse than version {other}: "
+            f"its {name_metric(metric)} is {shown}, compared with {other_shown}."
+        )
     if (why := explain_score(metric, [name for name in metrics if name in other_metrics])) is not None:
         summary = f"{summary} {why}"
     if chance is not None:

@@ -12,6 +12,7 @@ and suggests that the data have changed if the new score is clearly worse.
 any other model. *Omissions* are examples that the readers have left out, such as those of classes that the task lacks.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -222,5 +223,6 @@ def join_evaluations(
         remedy="",
         caveats=caveats,
         chance=explain_chance(first.version or 0, first.metrics, intervals, second.metrics, margin),
+        deviation=math.hypot(first.metrics_deviation or 0, second.metrics_deviation or 0),
     )
     return EvaluationDocument(**vars(first), other=second, comparison=comparison)

@@ -43,6 +43,8 @@ def list_private_remarks(results: PrivateResults | None) -> list[str]:
     if results is None:
         return []
     remarks = [] if results.calibration is None else [_describe_calibration(results.calibration)]
+    if results.by_clients:
+        remarks.append("In these figures each client counts the same, whatever its number of test examples.")
     if results.max_error is not None:
         remarks.append(
             f"The score leaves out errors above {plain(results.max_error, 2)}, because the noise hides so few. "

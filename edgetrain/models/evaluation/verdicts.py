@@ -109,7 +109,8 @@ def verdict_of(
         verdict = verdict.model_copy(update={"remarks": (*verdict.remarks, *suggest_stronger_model(quality))})
     elif verdict.advice is not None:
         verdict = verdict.model_copy(update={"advice": f"{verdict.advice} {SPENDS_MORE}"})
-    remarks = (*list_omission_remarks(quality, task, is_noisy=deviation is not None), *verdict.remarks)
+    is_from_noisy_sites = deviation is not None and not (private_results and private_results.by_clients)
+    remarks = (*list_omission_remarks(quality, task, is_noisy=is_from_noisy_sites), *verdict.remarks)
     if quality is not None and quality.source_kind:
         remarks = (f"The test's sources are {quality.source_kind}.", *remarks)
     if verdict.assessment is not None:

@@ -13,13 +13,12 @@ from typing import Final
 
 from edgetrain.common.text.figures import counted, format_decimal
 from edgetrain.contracts import metric_of
+from edgetrain.models.evaluation.chance import is_hidden_by_noise
 from edgetrain.models.evaluation.comparison import allows_change, explain_missing_score, is_worse
 from edgetrain.models.evaluation.score_notes import explain_score
 from edgetrain.server.comparison.decision import Decision, Reason
 from edgetrain.server.comparison.facts import Scores, Unmeasured
 
-#: A smaller difference, in standard deviations of its noise, decides nothing.
-MIN_NOISY_DIFFERENCE: Final = 2
 #: With fewer independent test examples of all clients together, a person has to decide.
 MIN_COMPARED_EXAMPLES: Final = 20
 
@@ -112,7 +111,7 @@ def _explain_chance(scores: Scores, metric: str) -> str | None:
             f"{counted(independent, 'independent one')}, fewer than {MIN_COMPARED_EXAMPLES}"
         )
     # `deviation` is that of the noise which sites have added for privacy, and 0 without any.
-    if abs(value - live_value) < MIN_NOISY_DIFFERENCE * scores.deviation:
+    if is_hidden_by_noise(value, live_value, scores.deviation):
         return f"the sites' noise hides the difference between {both}"
     return None
 

@@ -67,7 +67,8 @@ def measure_clients_privately(
         total = np.zeros(histogram_size(spec), np.int64)
         for x, y in tests:
             total += average_examples(count_examples(program, model, as_array(x), y[spec.y[0].name]), len(x))
-        return PrivateScore(*read_histogram(spec, add_noise(total, noise)))
+        metrics, deviation, details = read_histogram(spec, add_noise(total, noise))
+        return PrivateScore(metrics, deviation, details.model_copy(update={"by_clients": True}))
     name = choose_mean_metric(spec) or "loss"
     # The noise needs values from 0 to 1. So an error is divided by `max_error`, and a larger one is clipped.
     max_value = run.input.privacy.max_error or 1.0

@@ -258,9 +258,9 @@ class OtherRunOptions(TypedDict, total=False):
         float | None,
         Option(
             PRIVACY,
-            "Private runs that predict numbers, without a public test set: measure the error with noise, "
-            "up to this much for each client.",
-            "not measured",
+            "Private runs that predict numbers, without a public test set: publish the noisy mean of the clients' "
+            "own errors, up to this much for each.",
+            "from a histogram",
             field="privacy.max_error",
         ),
     ]

@@ -227,11 +227,11 @@ def put_program(stores: RoundStores, program_id: str = "p1", scale: float = 0.12
     stores.models.put(keys.program_pointer("toy"), pointer.model_dump_json().encode())
 
 
-def put_version(stores: RoundStores) -> None:
+def put_version(stores: RoundStores, program_id: str = "p1") -> None:
     """Publish the program's initial weights as version 1."""
     files = []
     for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE):
-        body = stores.models.get(keys.program_file("toy", "p1", name))
+        body = stores.models.get(keys.program_file("toy", program_id, name))
         key = keys.model_file("toy", 1, name)
         stores.models.put_once(key, body)
         files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))

@@ -3,15 +3,23 @@
 import json
 
 import dp_accounting
+import numpy as np
 import pytest
+from sklearn.metrics import roc_auc_score
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, ReservedRound, RunRecord, TaskOrigin
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
 from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.federated.privacy.origins import redact_lineage
+from edgetrain.federated.weights import decode
+from edgetrain.models.evaluation.comparison import compare_versions
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.server.comparison.gate import decide_choice
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.rounds.shared import read_spec
 from edgetrain.storage.base import read_record
-from tests.helpers.fakes.programs import CENTRED, SPEC
+from tests.helpers.fakes.programs import CENTRED, SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 from tests.helpers.rounds.privacy import published, with_origin
 
@@ -133,6 +141,37 @@ def test_only_the_last_model_is_measured_with_noise_that_is_charged():
     (share,) = world.state_table.privacy_budget("toy").runs
     assert 0 < abs(manifest.metrics["accuracy"] - truth) < 6 * share.metric_noise / 200
     assert manifest.lineage["epsilon"] == pytest.approx(gaussian(1, 1, share.metric_noise), abs=2e-3)
+
+
+def test_clients_give_the_score_that_decides_and_the_calibration_for_the_price_of_one_measurement():
+    world = with_data(clients=200, spec=SPEC.model_copy(update={"metrics": ("recall", "auc", "accuracy")}))
+    world.programs.program.spec = read_spec(world.stores, "toy", "p1")
+    manifest = published(world, RUN, rounds=1, clients_per_round=200, privacy={"clip_norm": 1, "noise_multiplier": 1.0})
+    index = read_record(world.stores.data, keys.dataset_index("toy", "d1"), DataIndex)
+    tests = [decode(world.stores.data.get(one.key)) for one in index.client_tests]
+    x, y = (np.concatenate([test[name] for test in tests]) for name in ("x", "label"))
+    each_client_once = np.concatenate([np.full(len(test["x"]), 1 / len(test["x"])) for test in tests])
+    logits = ToyProgram().infer(decode(world.stores.models.get(keys.model_file("toy", 1, keys.WEIGHTS_FILE))), x)
+    exact = roc_auc_score(y, logits[:, 1] - logits[:, 0], sample_weight=each_client_once)
+    deviation = manifest.lineage["metrics_deviation"]
+    assert [*manifest.metrics] == ["auc", "accuracy"]
+    assert manifest.metrics["auc"] == pytest.approx(exact, abs=6 * deviation)
+    (share,) = world.state_table.privacy_budget("toy").runs
+    assert manifest.lineage["epsilon"] == pytest.approx(gaussian(1, share.metric_noise), abs=2e-3)
+    for verdict in (verdict_on(manifest), read_facts(world.stores, RUN).verdict):
+        assert (verdict.calibration.label, "noise ±" in verdict.summary) == ("yes", True)
+        assert not any("sites" in remark for remark in verdict.remarks)
+
+
+@pytest.mark.parametrize(("value", "is_promoted"), [(0.78, True), (0.7, False)])
+def test_the_gate_holds_back_a_private_version_only_if_noise_cannot_explain_its_loss(value, is_promoted):
+    made = published(with_data(clients=200), RUN, rounds=1, clients_per_round=200, privacy=PRIVATE)
+    lineage = {**made.lineage, "metrics_deviation": 0.02}
+    live, new = (
+        made.model_copy(update={"version": version, "metrics": {"auc": auc, "accuracy": 1 - auc}, "lineage": lineage})
+        for version, auc in ((1, 0.8), (2, value))
+    )
+    assert decide_choice(new.metrics, compare_versions(new, live)).is_good_enough == is_promoted
 
 
 def test_a_run_that_gets_more_rounds_is_charged_for_each_of_its_measurements():
