@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TABLE_COLUMNS, ClientSettings, TaskSpec
 from edgetrain.models.runtime.engines import Engine
 from edgetrain.models.runtime.private_steps import CLIP_NORMS
 from edgetrain.models.runtime.steps import Part
@@ -22,6 +22,8 @@ from edgetrain.models.runtime.steps import Part
 #: A regression's most surprising label is this many of the labels' standard deviations from the model's answer.
 #: Larger errors are still clipped.
 MAX_ERROR: Final = 4.0
+#: The same for a table without free text. Its few weights bear more noise, and labels such as costs have long tails.
+MAX_TABLE_ERROR: Final = 12.0
 
 
 def add_clip_norms(
@@ -52,7 +54,8 @@ def has_surprising_labels(spec: TaskSpec, settings: ClientSettings) -> bool:
 def _find_surprising_labels(spec: TaskSpec, settings: ClientSettings, answers: Float32) -> Array:
     """Return the labels with which these answers would have about the longest gradients."""
     if spec.kind == "regression":
-        return answers + MAX_ERROR * (_find_label_deviation(spec, settings) or 0)
+        has_columns = TABLE_COLUMNS in spec.preprocessing and not spec.text_inputs
+        return answers + (MAX_TABLE_ERROR if has_columns else MAX_ERROR) * (_find_label_deviation(spec, settings) or 0)
     if spec.kind == "multilabel" or answers.shape[-1] == 1:  # each logit decides between 0 and 1
         return answers < 0
     return np.asarray(answers.argmin(-1))

@@ -244,6 +244,21 @@ export const Assessment = record({
 });
 export type Assessment = Read<typeof Assessment>;
 
+export const ProbabilityGroup = record({
+  probability: number,
+  share: number,
+  interval: listOf(number),
+  is_off: flag,
+});
+export type ProbabilityGroup = Read<typeof ProbabilityGroup>;
+
+export const Calibration = record({
+  finding: oneOf("true", "off", "unknown"),
+  label: optional(anyText),
+  groups: listOf(ProbabilityGroup),
+});
+export type Calibration = Read<typeof Calibration>;
+
 export const HeadVerdict = record({
   is_poor: flag,
   summary: anyText,
@@ -260,6 +275,7 @@ export const Verdict = record({
   assessment: optional(Assessment),
   remarks: orElse(listOf(anyText), []),
   caveats: orElse(listOf(anyText), []),
+  calibration: optional(Calibration),
   heads: orElse(mapOf(HeadVerdict), {}),
 });
 export type Verdict = Read<typeof Verdict>;

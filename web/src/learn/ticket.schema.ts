@@ -872,6 +872,9 @@ export const TICKET = {
   "wants_supplement": {
    "type": "boolean"
   },
+  "wants_histogram": {
+   "type": "boolean"
+  },
   "requires": {
    "type": "array",
    "items": {
