@@ -84,4 +84,4 @@ def _span(group: ProbabilityGroup) -> str:
 
 def _percent(share: float) -> str:
     """Format a share, with a decimal only near 0 and 100 %."""
-    return format_percent(share, 0 if 0.1 <= share <= 0.9 else 1)
+    return format_percent(share, 0 if 0.095 <= share <= 0.99 else 1)

@@ -327,7 +327,7 @@ def _evaluate_round(
     private_results = None
     examples = None
     if not index.test_examples:
-        metrics = {}
+        metrics = dict[str, float]()
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
         metrics, deviation, private_results = measure_clients_privately(sessions, program, run, index, model, closed)
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does

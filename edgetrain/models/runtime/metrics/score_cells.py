@@ -52,7 +52,7 @@ class Decisions:
 
     def fill(self, logits: Float64, labels: Array) -> Float64:
         """Return the examples' rows. An example with a logit that is not finite counts as wrong."""
-        is_usable = np.isfinite(logits).all(1)
+        is_usable = np.asarray(np.isfinite(logits).all(1))
         usable = np.where(is_usable[:, None], logits, 0)
         chosen = decide_classes(usable, self.spec.thresholds, are_logits=True)
         is_right = is_usable & (chosen == labels)

@@ -93,7 +93,7 @@ def add_noise(histogram: Int64, noise: float) -> Int64:
     if not noise:
         return histogram
     drawn = discrete_gaussian(secrets.token_bytes(32), 0, len(histogram) - 1, noise * UNIT)
-    return histogram + np.concatenate([[math.ceil(noise**2 * UNIT)], drawn])
+    return np.asarray(histogram + np.concatenate([[math.ceil(noise**2 * UNIT)], drawn]))
 
 
 def count_answers(spec: TaskSpec, histogram: Int64) -> AnswerCounts:
