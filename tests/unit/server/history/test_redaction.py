@@ -44,11 +44,12 @@ def test_of_a_private_round_only_the_named_fields_remain():
         number=1,
         updates={"lambda": 6},
         metrics=round_.metrics,
+        private_results=round_.private_results,
         epsilon=round_.epsilon,
         model_privacy=round_.model_privacy,
     )
     assert history.evaluated(RUN, 1) == public
-    kept = {"number", "metrics", "epsilon", "model_privacy"}
+    kept = {"number", "metrics", "metrics_deviation", "private_results", "epsilon", "model_privacy"}
     secrets = {field.name: "secret" for field in fields(RoundSummary) if field.name not in kept}
     assert redact_summary(facts.record, replace(round_, **secrets)) == public
 
