@@ -35,4 +35,4 @@ def test_three_clients_learn_behind_a_frozen_batch_normalization(options):
     assert result.history["accuracy"][-1] > 0.9
     assert np.isnan(result.history["train_loss"]).all()
     assert result.run.rounds[-1].example_epsilon == pytest.approx(2, abs=0.01)
-    assert result.run.verdict.calibration.groups
+    assert result.verdict.calibration.groups
