@@ -5,6 +5,7 @@ Examples that share a source, such as a person, are worth fewer independent ones
 
 import math
 from collections.abc import Mapping
+from typing import Final
 
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.assessment import Assessment
@@ -12,11 +13,25 @@ from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, find_effective
 
+#: A smaller difference, in standard deviations of its noise, decides nothing.
+MIN_NOISY_DIFFERENCE: Final = 2
+
+
+def is_hidden_by_noise(value: float, other: float, deviation: float) -> bool:
+    """Return whether noise with this standard deviation may explain the difference between two scores."""
+    return abs(value - other) < MIN_NOISY_DIFFERENCE * deviation
+
 
 def estimate_chance(examples: float, deviation: float = 0) -> float:
     """Return how far chance may move a result on this many independent examples, with noise of this deviation."""
     # A share has a standard error of at most 0.5 / sqrt(examples), so both terms are two standard deviations.
     return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
+
+
+def scale_deviation(metric: str, value: float, deviation: float) -> float:
+    """Return the standard deviation of a value's noise in the unit of margins: for most errors, as a fraction of it."""
+    facts = metric_of(metric)
+    return deviation / abs(value) if facts.is_error and not facts.is_share and value else deviation
 
 
 def estimate_margin(

@@ -12,6 +12,7 @@ and suggests that the data have changed if the new score is clearly worse.
 any other model. *Omissions* are examples that the readers have left out, such as those of classes that the task lacks.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -22,6 +23,7 @@ from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
+from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
 from edgetrain.contracts.verdicts import Verdict
@@ -30,6 +32,7 @@ from edgetrain.models.evaluation.comparison import compare_metrics, explain_chan
 from edgetrain.models.evaluation.declines import Measured, is_clearly_better
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
+from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, verdict_of
 from edgetrain.notes import has_code
@@ -50,6 +53,7 @@ def describe_evaluation(
     examples: int,
     tested_by: TestedBy,
     deviation: float | None = None,
+    private_results: PrivateResults | None = None,
     notes: Sequence[str] = (),
     learner: str | None = None,
 ) -> Evaluation:
@@ -64,6 +68,7 @@ def describe_evaluation(
         examples: how many examples were measured.
         tested_by: where they were measured.
         deviation: the standard deviation of the noise that sites have added to the metrics.
+        private_results: what their score histograms have shown besides metrics.
         notes: sentences that are passed on to the result.
         learner: the name of the learner that has trained the version. It is needed for a network whose last layer
             `Linear` has solved, because the published spec of that does not name the learner.
@@ -71,7 +76,15 @@ def describe_evaluation(
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
     learner = learner if spec.learner is None else spec.learner.name
     # `is_federated` only makes the advice speak of rounds.
-    verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner, task=spec.task)
+    verdict = verdict_of(
+        metrics,
+        quality,
+        is_federated=True,
+        deviation=deviation,
+        private_results=private_results,
+        learner=learner,
+        task=spec.task,
+    )
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric = main_metric(metrics)
     remarks = list[str]()
@@ -100,6 +113,7 @@ def describe_evaluation(
         remarks += verdict.remarks
     else:  # a stronger model is not the remedy
         remarks += list_omission_remarks(quality, spec.task, is_noisy=deviation is not None)
+        remarks += list_private_remarks(private_results)
         if isinstance(quality, Assessment):
             remarks += list_threshold_remarks(quality.thresholds, quality)
     # Both the advice and that remark suggest another training, which would spend more of the privacy budget.
@@ -165,6 +179,7 @@ def describe_run_evaluation(
         examples=reported.examples,
         tested_by=tested_by,
         deviation=reported.deviation,
+        private_results=reported.private_results,
         notes=reported.remarks(),
     )
     # `measured_as` is set if the version does not fit the task's current program, and had to be measured another way.
@@ -210,5 +225,6 @@ def join_evaluations(
         remedy="",
         caveats=caveats,
         chance=explain_chance(first.version or 0, first.metrics, intervals, second.metrics, margin),
+        deviation=math.hypot(first.metrics_deviation or 0, second.metrics_deviation or 0),
     )
     return EvaluationDocument(**vars(first), other=second, comparison=comparison)
