@@ -75,7 +75,7 @@ class Split:
 
 def make_learner(spec: TaskSpec) -> TreesLearner:
     """Return trees with the settings of a generated task."""
-    learner = TreesLearner(spec, {"version": 2})
+    learner = TreesLearner(spec, {"version": 3})
     learner.kernels = NativeKernels
     return learner
 

@@ -1,4 +1,4 @@
-"""Measure generated trees and networks on twelve tables that chose no setting,
+"""Measure generated trees and networks on twenty tables, of which sixteen chose no setting,
 beside the better of scikit-learn's two models.
 
     python -m benchmarks.accuracy.unseen_tables FOLDER [--splits 3] [--tables NAME ...] [--write]
@@ -55,6 +55,14 @@ TABLES: Final = {
     "SaratogaHouses": Source("price", has_classes=False),
     "deliveries": Source("time_to_delivery", has_classes=False),
     "hotel_rates": Source("avg_price_per_room", has_classes=False, dropped=("arrival_date",)),
+    "HI": Source("whi", dropped=("wght",)),
+    "wa_churn": Source("churn"),
+    "monica": Source("outcome", dropped=("hosp",)),
+    "hpc_data": Source("class"),
+    "diamonds": Source("price", has_classes=False),
+    "gpa2": Source("colgpa", has_classes=False),
+    "Wage": Source("wage", has_classes=False, dropped=("logwage",)),
+    "CollegeDistance": Source("education", has_classes=False),
 }
 
 
@@ -67,9 +75,10 @@ class Scores(NamedTuple):
 
 
 def score_classifier(truth: Array, probabilities: Array, classes: Array) -> Scores:
-    """Score the probabilities of the last of two sorted classes, and the predicted classes."""
+    """Score the probabilities of the sorted classes, and the predicted classes. The AUC is the classes' mean."""
+    names = np.unique(truth)
     return Scores(
-        metrics.roc_auc_score(truth, probabilities),
+        metrics.roc_auc_score(truth[:, None] == names, probabilities),
         metrics.log_loss(truth, probabilities),
         metrics.balanced_accuracy_score(truth, classes),
     )
@@ -98,7 +107,7 @@ def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed
     truth = test[table.label].to_numpy()
     if not table.has_classes:
         return Scores(metrics.r2_score(truth, answers.values[:, 0]))
-    probabilities = answers.values[:, answers.labels.index(truth.max())]
+    probabilities = answers.values[:, [answers.labels.index(name) for name in np.unique(truth)]]
     return score_classifier(truth, probabilities, np.array(answers.classes))
 
 
@@ -115,9 +124,10 @@ def score_peer(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed: int
     truth = test[table.label].to_numpy()
     if not table.has_classes:
         return Scores(metrics.r2_score(truth, pipeline.predict(test)))
-    probabilities = pipeline.predict_proba(test)[:, 1]
-    threshold = (train[table.label] == pipeline.classes_[1]).mean() if table.has_rare_class else 0.5
-    return score_classifier(truth, probabilities, pipeline.classes_[(probabilities >= threshold).astype(int)])
+    probabilities = pipeline.predict_proba(test)
+    shares = train[table.label].value_counts(normalize=True)[pipeline.classes_].to_numpy()
+    chosen = (probabilities / shares if table.has_rare_class else probabilities).argmax(1)
+    return score_classifier(truth, probabilities, pipeline.classes_[chosen])
 
 
 def measure_table(folder: Path, name: str, splits: int) -> dict[str, Scores]:

@@ -45,7 +45,7 @@ class Trees(LearnerSettings):
     min_examples: int | None = Field(
         default=None,
         ge=1,
-        description="The fewest examples in a new leaf. By default 15, or down to 10 in a small table.",
+        description="The fewest examples in a new leaf. By default 15, or down to 10 in a small or smooth table.",
     )
     min_gain: float = Field(
         default=2.0, ge=0, le=1e9, description="The least gain of a split, as a multiple of a random split's."
@@ -59,10 +59,11 @@ class Trees(LearnerSettings):
         le=limits.MAX_SUMS,
         description="The integers in an update. By default the table's width decides.",
     )
-    version: Literal[1, 2] = Field(
+    version: Literal[1, 2, 3] = Field(
         default=1,
         exclude_if=lambda version: version == 1,
-        description="With 2, which generated tasks have, trees start from a linear model and learn less noise.",
+        description="With 3, which generated tasks have, trees start from a linear model and learn less noise. "
+        "2 does so only for numbers and two classes, and adapts less to the table.",
     )
 
 

@@ -115,7 +115,7 @@ TREE_SETTINGS: Final = {
     "learning_rate": "shared by the trees that grow at once; a lower one needs more rounds",
     "l2": "regularisation: a higher value shrinks the leaves",
     "min_examples": "the fewest rows in a leaf; None chooses by the size of the table",
-    "version": "2 starts from a linear model; devices and sites before 0.8 need 1",
+    "version": "3 is the most accurate; devices and sites of 0.8 need 2, and earlier ones 1",
 }
 TREES_ARE_BETTER: Final = "The model is a network. Boosted trees often learn more from a table, in less time"
 #: The name of the variable in a generated file that lists the columns with too many categories for its network.
@@ -205,7 +205,7 @@ def _format_trees(survey: TableSurvey) -> tuple[str, str]:
     """Return the imports and the settings of trees. They do not depend on the clients."""
     kind = "" if survey.classes else 'kind = "regression"\n'
     fields = "".join(
-        f"    {name}={getattr(Trees(version=2), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items()
+        f"    {name}={getattr(Trees(version=3), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items()
     )
     imports = "from edgetrain import Trees\nfrom edgetrain.contracts import TaskOrigin"
     return imports, f"{kind}\n# Gradient-boosted trees. More rounds add more of them.\nlearner = Trees(\n{fields})"

@@ -46,8 +46,9 @@ STRATEGY = "strategy_"
 CODE = "code_"
 #: Prefix of the feature for a learner, by its name.
 LEARNER: Final = "learner_"
-#: The learner is `Trees(version=2)`.
+#: The learner is `Trees` with this `version`.
 TREES_2: Final = "trees_2"
+TREES_3: Final = "trees_3"
 #: Prefix of the feature for a kind of input, by its name. The *baseline* kinds, which every client reads, need none.
 #: The exception is a trainer that declares its kind, because clients execute its file.
 INPUT: Final = "input_"
@@ -93,6 +94,7 @@ FEATURES: Final = frozenset(
         TRAINER,
         TRAINER_2,
         TREES_2,
+        TREES_3,
         DICE,
         TEXT_COLUMNS,
         SHAPED_NUMBERS,
@@ -177,7 +179,7 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices.add(LEARNER + terms.learner.name)
         # A learner's settings have `version` only if it is not the first.
         if terms.learner.name == Trees.name and "version" in terms.learner.settings:
-            choices.add(TREES_2)
+            choices.add(TREES_2 if terms.learner.settings["version"] == 2 else TREES_3)
     # The row of a round for devices has the terms, and also the features of its program (`list_program_features`).
     if isinstance(terms, OpenRound):
         choices |= set(terms.program_features)

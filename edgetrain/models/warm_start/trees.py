@@ -57,7 +57,7 @@ def plan_trees(
         raise CannotCarry(f"it is for {old.kind}, and the task is now for {new.kind}", "choose another version")
     had_linear, has_linear = (any(one.name.startswith(LINEAR) for one in spec.weights) for spec in (old, new))
     if had_linear and not has_linear:
-        raise CannotCarry("it has trees of version 2, and the task now has version 1", "restore Trees(version=2)")
+        raise CannotCarry("it has trees of a later version, and the task now has version 1", "restore their `version`")
     before = list_features(old)
     after = list_features(new)
     # A feature has its first input, its number of categories (0 for a number), and `mark`: the input that marks its

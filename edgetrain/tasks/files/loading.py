@@ -151,7 +151,7 @@ def _find_task(module: ModuleType, path: Path) -> Task:
     if short is None:
         raise TaskInvalid(
             f"{path} does not define a task: expected one class of edgetrain.Task, or a function `model` that "
-            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees(version=2)`"
+            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees(version=3)`"
         )
     return _check_and_create(short, str(path))
 

@@ -2,7 +2,7 @@
 
 Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average.
 Whatever a round's mean has above 1 is added to the *evidence*, which fades slowly. So no rows have to be held out.
-Little evidence means much *doubt*, and `Trees(version=2)` then split only for large gains (`growing.py`).
+Little evidence means much *doubt*, and from version 2 on, trees then split only for large gains (`growing.py`).
 
 A *score* is one of the model's outputs, each with its own gradient and Hessian of the loss. A *histogram* has the sums
 of these over one leaf's examples for each *bin*, a range of one column's values. A *division* is a candidate split of a
@@ -23,6 +23,10 @@ MEMORY: Final = 0.98
 HALF_DOUBT: Final = 2.0
 #: The most that a round adds. It keeps the evidence finite if the sums are false.
 MAX_EXCESS: Final = 1000.0
+#: Version 3's values. One strong column in the first rounds says nothing about later ones, so a round adds little, and
+#: what counts is for how many rounds there has been structure.
+MEMORY_3: Final = 0.99
+MAX_EXCESS_3: Final = 1.0
 
 
 def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) -> float:
@@ -50,6 +54,13 @@ def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) 
     means = np.bincount(histogram, ratios)[counts > 0] / counts[counts > 0]
     # `cumsum()[-1]` is a sum in a fixed order, which gives the same bits on every processor.
     return float(np.clip(means.cumsum()[-1] / len(means) - 1, 0, MAX_EXCESS))
+
+
+def add_evidence(evidence: float, excess: float, version: int) -> float:
+    """Return the evidence after a round with this excess, for a `Trees.version` from 2 on."""
+    if version == 2:
+        return MEMORY * evidence + excess
+    return MEMORY_3 * evidence + min(excess, MAX_EXCESS_3)
 
 
 def measure_noise(by_leaf: Int64) -> Float64:

@@ -50,7 +50,7 @@ class Forest:
     the row `subset` of `subsets`. Row 0 is for nodes without a subset. A leaf leads to itself.
 
     `gain` is a split's reduction of the loss, with labels in units of `deviation`. That is the largest deviation that
-    the residuals have had, and 0 at first. With `Trees(version=2)`, the scores of a `linear` part are added to those of
+    the residuals have had, and 0 at first. From version 2 on, the scores of a `linear` part are added to those of
     the trees.
     """
 

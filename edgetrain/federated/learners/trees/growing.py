@@ -14,7 +14,8 @@ alone would give. Further terms:
 - The `Plan` lists the leaves of the growing trees, and the histograms that the clients have filled for each. A
   *histogram* divides a leaf's examples into *bins* by one feature, and covers only some of the scores (`plan.scores`).
 - *Version* means `Trees.version`. Version 2 keeps *evidence* that the residuals still depend on the features. Little
-  evidence means much *doubt*, from 0 to 1, and splits then need larger gains (`evidence.py`).
+  evidence means much *doubt*, from 0 to 1, and splits then need larger gains (`evidence.py`). Version 3
+  also adapts its regularisation to the table's width, and to the *noisiness* of its labels.
 
 The sums are integers in steps of 1 / `UNIT`, except for the counts, and have the layout of `plan.py`. `by_leaf` has a
 row for each leaf: its count, and then the gradient, Hessian and squared gradient of each score, which are `[1::3]`,
@@ -23,15 +24,17 @@ row for each leaf: its count, and then the gradient, Hessian and squared gradien
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from math import sqrt
 from typing import Final, NamedTuple
 
 import numpy as np
 
+from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
-from edgetrain.federated.learners.trees.arithmetic import draw_uniform, sum_in_order, to_float32
-from edgetrain.federated.learners.trees.evidence import MEMORY, compute_doubt, measure_excess, measure_noise
+from edgetrain.federated.learners.trees.arithmetic import compute_log, draw_uniform, sum_in_order, to_float32
+from edgetrain.federated.learners.trees.evidence import add_evidence, compute_doubt, measure_excess, measure_noise
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.objective import UNIT
@@ -70,6 +73,15 @@ EXPLORING_ROUNDS: Final = 12
 LOW_DOUBT: Final = 0.5
 #: Such a split divides at most this many categories beyond two. The best subset of more would fit their noise.
 MAX_EXPLORED_FREEDOM: Final = 10
+#: In version 3, labels are fully noisy if this share of their variance is unexplained. Below `SMOOTH`, there is hardly
+#: any noise to fit, and a leaf may be as small as a small group.
+NOISY: Final = 0.3
+SMOOTH: Final = 0.08
+#: Version 3 demands this share of version 2's least gain from a table of up to `NARROW_TABLE` features. The best of
+#: more features gains more by chance, in proportion to the logarithm of their number. `WIDTH_COST` is the factor.
+NARROW_COST: Final = 0.25
+NARROW_TABLE: Final = 10
+WIDTH_COST: Final = 2.0
 
 
 @dataclass(frozen=True)
@@ -176,9 +188,7 @@ class Grower:
             if self.has_numbers
             else Newton(self.settings.l2 * noise + 1, MAX_LOGIT_STEP)
         )
-        min_examples = self.settings.min_examples or min(
-            MIN_EXAMPLES, max(overall[0] // MIN_LEAVES, self.step.min_group)
-        )
+        min_examples = self.settings.min_examples or self._choose_min_examples(overall[0])
         splits, evidence = self._find_splits(
             plan, by_leaf, by_bin, newton, noise, min_examples, forest.subsets.shape[1]
         )
@@ -220,11 +230,32 @@ class Grower:
         potential[leaves], potential[children] = _estimate_potential(plan, by_leaf, parent, sides, 2 * min_examples)
         return Growth(grown, potential, overall[3::3], evidence)
 
+    @property
+    def _noisiness(self) -> float:
+        """Return a number from 0 if the features explain the labels, to 1. Before version 3, all count as noisy."""
+        return min(self.unexplained / NOISY, 1.0) if self.settings.version > 2 else 1.0
+
+    def _choose_min_examples(self, examples: float) -> float:
+        """Return the default of the fewest examples in a new leaf."""
+        wanted = examples // MIN_LEAVES
+        if self.settings.version > 2 and self.unexplained < SMOOTH:
+            wanted = min(wanted, limits.MIN_GROUP)
+        return min(MIN_EXAMPLES, max(wanted, self.step.min_group))
+
+    def _choose_gain_factor(self) -> float:
+        """Return the factor of `min_gain` in this round, from version 2 on."""
+        if self.settings.version == 2:
+            return self.unexplained
+        # A text's bucket has a single threshold, and most are empty in a leaf, so they add little to chance.
+        width = max(sum(not one.is_word for one in self.features) / NARROW_TABLE, 1.0)
+        return NARROW_COST * self.unexplained + WIDTH_COST * self._noisiness * float(compute_log(np.array([width]))[0])
+
     def _choose_rate(self, examples: float) -> float:
         """Return the round's learning rate. It starts high, so that a few rounds give a usable model."""
-        # `early` is 1 in the fast rounds, and then falls towards 0. `size` is near 1 for a large table.
+        # `early` is 1 in the fast rounds, and then falls towards 0. `size` is near 1 for a large table, or
+        # for one with little noise.
         early = min(1, FAST_ROUNDS / self.step.round)
-        size = examples / (examples + SMALL_TABLE)
+        size = examples / (examples + SMALL_TABLE * sqrt(self._noisiness))
         return (
             self.settings.learning_rate
             * (size + (1 - size) * early * early)
@@ -284,7 +315,7 @@ class Grower:
             fair = np.flatnonzero(np.minimum(side[:, 0], whole[:, 0] - side[:, 0]) >= min_examples)
             squares = np.take_along_axis(by_leaf[:, 3::3], plan.scores, 1).take(leaf[fair], 0)
             excess = measure_excess(side.take(fair, 0), whole.take(fair, 0), squares, histogram[fair])
-            evidence = MEMORY * self.evidence + excess
+            evidence = add_evidence(self.evidence, excess, self.settings.version)
             merit = self._compute_merits(by_leaf, noise, compute_doubt(evidence), leaf[place], gain, freedom[place])
         allowed = np.flatnonzero((merit > 0) & (np.minimum(left[:, 0], right[:, 0]) >= min_examples))
         # `best` then has the position among the candidates of each leaf's winner.
@@ -330,14 +361,14 @@ class Grower:
     def _compute_merits(
         self, by_leaf: Int64, noise: float, doubt: float, leaf: Array, gain: Float64, freedom: Array
     ) -> Float64:
-        """Return by how much version 2 prefers each split to none.
+        """Return by how much each split is preferred to none, from version 2 on.
 
         Each split has its `leaf`, its `gain`, and in `freedom` its number of categories beyond two.
         """
         # The gain expected by chance grows with the doubt and with the categories. Its unit is the gain of a random
         # split in this leaf, but at least that over all examples.
         chance = np.maximum(measure_noise(by_leaf), noise)[leaf] * (DOUBT_COST * doubt + CATEGORY_COST_2 * freedom)
-        merit = gain - noise * self.unexplained * self.settings.min_gain - chance
+        merit = gain - noise * self._choose_gain_factor() * self.settings.min_gain - chance
         if doubt > LOW_DOUBT and self.step.round >= EXPLORING_ROUNDS:
             return np.asarray(merit)
         # Only a root has all of the round's examples.

@@ -23,6 +23,7 @@ threshold. Further terms:
   *candidates*, which are the thresholds that a split may use (`quantiles.py`).
 - *Version* means `Trees.version`, and not a published model. Version 2 adds the linear part, and the *evidence*, which
   measures whether the residuals still depend on the features, so that trees do not fit noise (`evidence.py`).
+  Version 3 has a linear part for any number of classes, and adapts its regularisation to the table (`growing.py`).
 - `Kernels` has the loops over the examples, and a `Walker` uses them to find each example's leaves.
 """
 
@@ -80,7 +81,7 @@ class TreesLearner(StandaloneLearner):
     """Boosted trees, of which several grow at once.
 
     A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished
-    ones. In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
+    ones. From version 2 on, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
 
     # The largest magnitude that one example adds to a sum, and a run's default number of rounds.
@@ -105,8 +106,9 @@ class TreesLearner(StandaloneLearner):
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
         columns = spec.preprocessing.get(TABLE_COLUMNS, {}).get("columns", ())
         self._number_columns = {one["name"] for one in columns if one["kind"] == "number"}
-        # Several classes or labels would each need their own products, because their Hessians differ.
+        # Several labels would each need their own products, because their Hessians differ. Classes can share one.
         has_one_hessian = self.objective.has_numbers or self.objective.outputs == 1
+        has_one_hessian |= self.objective.has_classes and self.settings.version > 2
         # `_start` learns the linear part. It is None if the forest has none to learn.
         self._start = None
         if self.settings.version > 1 and has_one_hessian:
@@ -306,7 +308,7 @@ class TreesLearner(StandaloneLearner):
         return forest.to_tensors() | tensors | {WORK + name: tensor for name, tensor in work.items()}
 
     def has_finished(self, model: Model, step: Step) -> bool:
-        """Return whether further rounds are of no use: in version 2, if no growing tree has found a split."""
+        """Return whether further rounds are of no use: from version 2 on, if no growing tree has found a split."""
         if self.settings.version == 1 or step.round < EXPLORING_ROUNDS:
             return False
         forest = self.read_forest(model)
@@ -333,8 +335,9 @@ class TreesLearner(StandaloneLearner):
         """Return what a round's counts say about the linear part's terms."""
         cells = zip(self._counted, grid, counts, strict=True)
         ranges = {at: quantiles.find_range(edges, in_cells, step.min_group) for at, edges, in_cells in cells}
-        # The first of the labels' counts is the number of the round's examples.
-        return Counted(int(labels[0]), step.min_group, {at: one for at, one in ranges.items() if one is not None})
+        found = {at: one for at, one in ranges.items() if one is not None}
+        # The labels' counts are the number of the round's examples, their weight, and then those of the classes.
+        return Counted(int(labels[0]), step.min_group, found, labels[2:].tolist())
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:
         """Return the histograms of a table's number columns, or None if this round does not count on the grid."""

@@ -1,7 +1,7 @@
 """The linear model that a forest starts from: its tensors, and its scores.
 
-Trees alone do badly on tables with weak columns or many categories, so `Trees(version=2)` adds their scores to those of
-a ridge regression (docs/adr/0076). `linear_start.py` learns it.
+Trees alone do badly on tables with weak columns or many categories, so from version 2 on, their scores are added to
+those of a ridge regression (docs/adr/0076). `linear_start.py` learns it.
 
 The trees' learner, personal models, warm starts and the exports use this class. The words:
 

@@ -2,7 +2,8 @@
 
 The server chooses the *terms* of the regression from the previous round's counts: numbers, and frequent categories and
 gaps. Clients sum the products of all pairs of terms and targets. From the total, the server solves a ridge regression.
-For classes, each round is one step of iteratively reweighted least squares.
+For classes, each round is one step of iteratively reweighted least squares. Three classes or more share one Hessian
+for each example, so that they need only one matrix of products.
 
 `TreesLearner` in `learner.py` is the only caller. A client calls `add_counts`, `compute_targets` and `add_products`.
 The server calls `solve` with the total, and `choose_terms` for the next round. The forest's scores are those of the
@@ -13,7 +14,7 @@ resulting `LinearPart` plus those of the trees.
 - A *term* is one input of the regression. Its *code* is `CONSTANT`, `NUMBER` for a number's value, `GAP` for a number's
   gap, or a category's code from 1.
 - A *score* is one raw output of the forest: a predicted number or a logit. There are `objective.outputs` of them, and
-  only one for classes. A *target* is the value that the regression should give for a score.
+  only one for two classes. A *target* is the value that the regression should give for a score.
 - A *factor* is a term or a target, as a rounded integer.
 - `sums` is a view of the part of a client's update that is left for these rounds, and `total` is its sum over the
   clients.
@@ -35,7 +36,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.linear.algebra import invert, multiply
-from edgetrain.federated.learners.trees.arithmetic import sum_in_order, to_float32
+from edgetrain.federated.learners.trees.arithmetic import compute_exp, sum_in_order, to_float32
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, MAX_BOUND, MIN_WIDTH, NUMBER, LinearPart
@@ -70,6 +71,8 @@ MAX_MARGIN: Final = 1.0
 MAX_WEIGHT: Final = 1e4
 #: The variance of classes' gradients, relative to their Hessians. `MIN_CURVATURE` keeps it below 1.
 CLASS_NOISE: Final = 0.8
+#: A class that is rarer than this share of the mean takes shorter steps, or its few examples would outweigh all others.
+MIN_SHARE: Final = 0.1
 
 
 class Counted(NamedTuple):
@@ -80,11 +83,13 @@ class Counted(NamedTuple):
         min_group: the fewest on which a weight may rest.
         ranges: by a number's index among the features, two values with at least `min_group` examples beyond each. A
             number for which the grid shows no such pair is missing.
+        classes: the examples of each class.
     """
 
     examples: int
     min_group: int
     ranges: dict[int, tuple[float, float]]
+    classes: Sequence[int] = ()
 
 
 @dataclass(frozen=True)
@@ -138,8 +143,13 @@ class LinearStart:
         linear part replaces the present one.
         """
         gradient, hessian, _ = self.objective.differentiate(scores, y)
+        if self._has_many_classes:
+            # A class's Hessian is about proportional to its share. Without that factor, one Hessian serves for all.
+            shares = _compute_shares(forest)
+            gradient = gradient / shares
+            hessian = sum_in_order(hessian / shares)[:, None] / (len(shares) - 1)
         if not self.objective.has_numbers:
-            hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
+            hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient).max(1, keepdims=True))
         targets = -gradient / hessian
         if forest.linear is not None:
             forest.linear.add_scores(values, targets)
@@ -199,16 +209,24 @@ class LinearStart:
         matrix = centred[np.ix_(kept, kept)] / (spread * spread.T)
         right = centred[kept, size:] / spread
         squares = float(sum_in_order(centred.diagonal()[size:])) if self.objective.has_numbers else None
+        factors = np.ones(self.objective.outputs)
+        if self._has_many_classes:
+            shares = _compute_shares(forest)
+            # A rare class has noisier targets. The factors give all the same noise, and together that of one score.
+            factors = np.sqrt(shares / (len(shares) - 1))
+            right = factors * _hide_small_classes(right, shares, counted)
         solved = _fit_ridge(matrix, right, squares, groups, counted.examples, hessian / counted.examples)
 
         weight = np.zeros(terms.weight.shape)
         gain = np.zeros(size)
         # A term's gain is its part of the explained sum of squares, for each example and score.
         gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * self.objective.outputs)
+        if self._has_many_classes:  # the trees' gains are sums over the classes, and have no `factors`
+            gain *= len(factors) * (len(factors) - 1)
         if self.objective.has_numbers and gain.cumsum()[-1] < MIN_GAIN * forest.gain.cumsum()[-1]:
             kept = kept[:0]
         else:
-            weight[kept] = solved / spread
+            weight[kept] = solved / spread / factors
         # The constant term's weight is the intercept: the targets' means, less what the other terms add on average.
         weight[0] = means[size:] - multiply(means[:size, None], weight)[0]
         weight = np.clip(np.clip(weight, -MAX_WEIGHT, MAX_WEIGHT) * forest.deviation, -MAX_BOUND, MAX_BOUND)
@@ -246,6 +264,11 @@ class LinearStart:
             is_large[term] = max(low, terms.low[term]) < min(high, terms.high[term])
         return is_large
 
+    @property
+    def _has_many_classes(self) -> bool:
+        """Return whether there are three classes or more, and so a score for each."""
+        return self.objective.has_classes and not self.objective.is_binary
+
     @cached_property
     def _codes(self) -> list[tuple[int, int]]:
         """Return the feature and the code of each count."""
@@ -263,6 +286,24 @@ class LinearStart:
         linear_sums = sums[self.objective.first_sums :]
         end = min(len(self._codes), len(linear_sums) // 2)
         return linear_sums[:end], linear_sums[end:]
+
+
+def _compute_shares(forest: Forest) -> Float64:
+    """Return each class's frequency according to the bias, relative to their mean, but at least `MIN_SHARE`."""
+    powers = compute_exp(forest.bias.astype(np.float64) - forest.bias.max())
+    return np.asarray(np.maximum(powers * len(powers) / sum_in_order(powers), MIN_SHARE))
+
+
+def _hide_small_classes(products: Float64, shares: Float64, counted: Counted) -> Float64:
+    """Return the products of terms and targets, [terms, classes], without those of classes below a small group.
+
+    Such a class's weights would describe its few examples. The products of all classes, weighted by their `shares`,
+    add up to 0, so the others would show it, too. They are therefore centred among themselves.
+    """
+    is_large = np.array(counted.classes) >= counted.min_group
+    weights = shares * is_large
+    mean = sum_in_order(products * weights) / max(float(sum_in_order(weights)), MIN_SHARE)
+    return np.asarray((products - mean[:, None]) * is_large)
 
 
 def _fit_ridge(
