@@ -96,6 +96,7 @@ def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed
             data=train,
             test=test,
             label_column=table.label,
+            learn="classes" if table.has_classes else "numbers",
             clients=CLIENTS,
             seed=seed,
             processes=1,

@@ -14,7 +14,7 @@ from tests.helpers import boosting, linear
 BROKEN = 2
 
 
-def make_trees(kind="regression", labels=1, version=2, **more):
+def make_trees(kind="regression", labels=1, version=3, **more):
     metrics = ("mean_absolute_error",) if kind == "regression" else ("accuracy",)
     spec = boosting.make_spec(boosting.MIXED, kind, labels).model_copy(update={"metrics": metrics} | more)
     return StandaloneProgram(add_learner(spec, Trees(depth=4, version=version)))

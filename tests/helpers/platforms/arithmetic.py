@@ -67,10 +67,10 @@ def exact(folder: Path) -> Results:
         yield f"trees for {task[0]}", np.frombuffer(boosting.join_bytes(forest), np.uint8)
         layer = linear.solve(linear.make_spec(batch.x.shape[1], task[1], task[0]), batch.x, batch.y)
         yield f"a linear layer for {task[0]}", np.vstack(layer)
-    for task in (("regression", 2), ("classification", 2)):
+    for task in (("regression", 2), ("classification", 2), ("classification", 5)):
         batch = boosting.make_batch(*boosting.make_mixed_rows(500, *task))
-        forest = boosting.train(boosting.make_learner(boosting.MIXED, *task, version=2), [batch], 9)
-        yield f"trees of version 2 for {task[0]}", np.frombuffer(boosting.join_bytes(forest), np.uint8)
+        forest = boosting.train(boosting.make_learner(boosting.MIXED, *task, version=3), [batch], 9)
+        yield f"trees of version 3 for {task[0]} with {task[1]} labels", np.frombuffer(boosting.join_bytes(forest), np.uint8)
 
 
 def steps(folder: Path) -> Results:

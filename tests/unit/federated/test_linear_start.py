@@ -1,4 +1,4 @@
-"""`Trees(version=2)`: the linear part, the brake against noise, and the unchanged bits of version 1."""
+"""Later versions of `Trees`: the linear part, the brake against noise, and the unchanged bits of earlier ones."""
 
 import hashlib
 
@@ -18,7 +18,7 @@ from edgetrain.models.runtime.learners import StandaloneProgram
 from tests.helpers.boosting import MIXED, join_bytes, make_batch, make_learner, make_mixed_rows, make_spec, train
 
 KINDS = [("regression", 2), ("classification", 2), ("classification", 9), ("multilabel", 1)]
-NEW = {"version": 2, "depth": 10}
+NEW = {"version": 3, "depth": 10}
 
 
 def make_categories(name, count):
@@ -30,16 +30,19 @@ def measure_error(learner, model, x, wanted):
 
 
 @pytest.mark.parametrize(
-    ("kind", "labels", "digest"),
+    ("version", "kind", "labels", "digest"),
     [
-        ("regression", 2, "49097f4018bad5a7"),
-        ("classification", 2, "e6ca73e80844aac7"),
-        ("classification", 9, "d723ba9a31bbde7e"),
-        ("multilabel", 3, "563a32b974e6fa39"),
+        (1, "regression", 2, "49097f4018bad5a7"),
+        (1, "classification", 2, "e6ca73e80844aac7"),
+        (1, "classification", 9, "d723ba9a31bbde7e"),
+        (1, "multilabel", 3, "563a32b974e6fa39"),
+        (2, "regression", 2, "072ad222bf1f32f0"),
+        (2, "classification", 2, "52c64a5dc04326fd"),
+        (2, "classification", 9, "0eefd07c371a358e"),
     ],
 )
-def test_version_1_has_the_bytes_of_release_0_7(kind, labels, digest):
-    learner = make_learner(MIXED, kind, labels)
+def test_earlier_versions_keep_their_bytes(version, kind, labels, digest):
+    learner = make_learner(MIXED, kind, labels, version=version)
     model = train(learner, [make_batch(*make_mixed_rows(1100, kind, labels))], 13)
     assert hashlib.sha256(join_bytes(model) + learner.export(model)).hexdigest().startswith(digest)
 
@@ -47,9 +50,9 @@ def test_version_1_has_the_bytes_of_release_0_7(kind, labels, digest):
 @pytest.mark.parametrize(("kind", "labels"), KINDS)
 def test_any_division_gives_the_same_bytes(kind, labels):
     rows = make_mixed_rows(1100, kind, labels)
-    learner = make_learner(MIXED, kind, labels, version=2)
+    learner = make_learner(MIXED, kind, labels, version=3)
     pooled = train(learner, [make_batch(*rows)], 10)
-    assert pooled["linear_weight"].any() == (labels < 9)
+    assert pooled["linear_weight"].any()
     learner.kernels = Kernels
     clients = [make_batch(*(one[part] for one in rows)) for part in np.split(rows[0][:, 0].argsort(), [1, 300])]
     assert join_bytes(train(learner, clients, 10)) == join_bytes(pooled)
@@ -74,6 +77,59 @@ def test_many_weak_columns_are_learned_as_well_as_by_a_linear_model(kind):
     assert excess < 0.01 * (truth.var() + np.pi**2 / 3), "less than 0.01 of R², with the variance of logistic noise"
     assert learner.has_finished(model, Step(30, 3))
     assert min(learner.sum_gains(model).values()) >= 0
+
+
+def test_several_classes_are_learned_as_well_as_by_a_logistic_regression():
+    from sklearn import linear_model, metrics
+
+    random = np.random.default_rng(0)
+    x = random.normal(size=(3000, 20)).astype(np.float32)
+    y = (x @ random.normal(size=(20, 4)) / 4 + [1, 0, 0, -1] + random.gumbel(size=(3000, 4))).argmax(1)
+    peer = linear_model.LogisticRegression().fit(x[:1000], y[:1000]).predict_proba(x[1000:])
+    learner = make_learner(20, "classification", 4, **NEW)
+    powers = np.exp(learner.infer(train(learner, [make_batch(x[:1000], y[:1000])], 20), x[1000:]).astype(float))
+    loss = metrics.log_loss(y[1000:], powers / powers.sum(1, keepdims=True))
+    assert loss < 1.01 * metrics.log_loss(y[1000:], peer)
+
+
+def test_the_weights_do_not_show_the_inputs_of_a_small_class():
+    random = np.random.default_rng(0)
+    y = np.append(random.integers(3, size=600), 3)
+    x = random.normal(size=(601, 5)) + np.eye(5)[y]
+    learner = make_learner(5, "classification", 4, **NEW)
+    model = train(learner, [make_batch(x, y)], 3)
+    weights = model["linear_weight"][1:]
+    assert not weights[:, 3].any()
+    assert weights[:3, :3].diagonal().min() > 1
+    assert weights[:, :3] @ np.bincount(y)[:3] / 600 == pytest.approx(0, abs=1e-4), "nor do the others together"
+
+
+@pytest.mark.parametrize("classes", [3, 30, 300, 600])
+def test_a_linear_part_for_many_classes_does_not_enlarge_a_full_update(classes):
+    before, after = (make_learner(60, "classification", classes, version=version, depth=10) for version in (2, 3))
+    assert after.sums == before.sums
+
+
+def test_further_rounds_do_not_overfit_a_wide_table_with_one_strong_column():
+    random = np.random.default_rng(0)
+    x = random.normal(size=(2500, 30))
+    truth = 2.0 * (np.abs(x[:, 0]) > 0.7)
+    learner = make_learner(30, **NEW)
+    model = train(learner, [make_batch(x[:1500], (truth + random.normal(size=2500))[:1500])], 40)
+    assert measure_error(learner, model, x[1500:], truth[1500:]) < 0.1, "a tenth of the noise"
+
+
+def test_a_small_smooth_table_is_learned_as_well_as_by_scikit_learn():
+    from sklearn.ensemble import HistGradientBoostingRegressor
+
+    x = np.random.default_rng(0).random((1600, 4))
+    y = np.sin(6 * x[:, 0] * x[:, 1]) + x[:, 2] / (0.2 + x[:, 3])
+    peer = HistGradientBoostingRegressor().fit(x[:600], y[:600]).predict(x[600:])
+    learner = make_learner(4, **NEW)
+    model = train(learner, [make_batch(x[:600], y[:600])], 60)
+    error = measure_error(learner, model, x[600:], y[600:])
+    assert error < np.mean(np.square(peer - y[600:]))
+    assert error < 0.024, "version 2 has 0.0255"
 
 
 def test_random_categories_are_not_learned():
@@ -186,7 +242,7 @@ def test_a_base_version_keeps_its_linear_part_and_gets_more_trees(version):
 @pytest.mark.parametrize(("kind", "labels"), KINDS)
 @pytest.mark.parametrize(("low", "high"), [(0, 1), (-9, 99), (0, 2**40), (-(2**63), 2**63)])
 def test_any_total_gives_a_model_that_clients_accept(kind, labels, low, high):
-    learner = make_learner(MIXED, kind, labels, version=2)
+    learner = make_learner(MIXED, kind, labels, version=3)
     random = np.random.default_rng(0)
     model = learner.make_initial_model()
     batch = make_batch(*make_mixed_rows(5, kind, labels))

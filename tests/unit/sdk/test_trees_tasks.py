@@ -71,7 +71,7 @@ def train(spec, model=None, rounds=6):
     return drop_auxiliary_tensors(model)
 
 
-@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize("version", [1, 2, 3])
 @pytest.mark.parametrize(("labels", "more"), [("pq", ""), ("pqr", ""), ("p", 'kind = "regression"')])
 def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_words(labels, more, version):
     spec = build_spec(labels=labels, more=more, version=version)
@@ -101,7 +101,7 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
         ([LINE.replace("abcd", "acd"), HEAT, AGE], "pq", {"line": lambda rows: rows.line.replace("b", "unknown")}),
     ],
 )
-@pytest.mark.parametrize("versions", [(1, 1), (1, 2), (2, 2)])
+@pytest.mark.parametrize("versions", [(1, 1), (1, 2), (2, 3), (3, 3)])
 def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels, seen_as, versions):
     old = build_spec(version=versions[0])
     new = build_spec(columns, labels, version=versions[1])
@@ -128,15 +128,16 @@ def test_version_2_starts_from_version_1_but_not_the_other_way_round():
     carried = plan_carry(old, new).apply(model, learner.make_initial_model())
     assert [*carried] == [one.name for one in new.weights]
     np.testing.assert_array_equal(learner.infer(carried, x), create_learner(old).infer(model, x))
-    with pytest.raises(CannotCarry, match="version 2, and the task now has version 1"):
+    with pytest.raises(CannotCarry, match="a later version, and the task now has version 1"):
         plan_carry(new, old)
 
 
-def test_only_version_2_is_named_in_the_program_and_required_of_clients():
-    for version in (1, 2):
+def test_only_later_versions_are_named_in_the_program_and_required_of_clients():
+    for version, wanted in ((1, []), (2, ["trees_2"]), (3, ["trees_3"])):
         learner = build_spec(version=version).learner
         terms = RoundTerms.model_construct(settings=ClientSettings(), learner=learner)
-        assert ("version" in learner.settings, "trees_2" in list_required_features(terms)) == (version == 2,) * 2
+        assert ("version" in learner.settings) == (version > 1)
+        assert [name for name in list_required_features(terms) if name.startswith("trees_")] == wanted
         assert find_reason_to_decline(list_required_features(terms)) is None
 
 
