@@ -1,4 +1,4 @@
-"""Measure generated trees and networks on twenty tables, of which sixteen chose no setting,
+"""Measure generated trees and networks on twenty tables, most of which chose no setting,
 beside the better of scikit-learn's two models.
 
     python -m benchmarks.accuracy.unseen_tables FOLDER [--splits 3] [--tables NAME ...] [--write]

@@ -31,7 +31,7 @@ columns = Columns(
     Text("note", 64, gaps=True), Category("input", ["North Gate", "Süd", "7"]), missing=["-999"],
 )
 """
-TREES = "from edgetrain import Trees\nlearner = Trees(version=2, depth=4, min_gain=0)\n"
+TREES = "from edgetrain import Trees\nlearner = Trees(version=3, depth=4, min_gain=0)\n"
 NETWORK = """
 import keras
 def model():

@@ -54,7 +54,7 @@ def draw_rows(count=1500, seed=0):
 class Model:
     """Trained trees, with the files that `predict` needs in a folder."""
 
-    def __init__(self, folder, kind="classification", labels=2, version=2, thresholds=None, columns=COLUMNS, data=None):
+    def __init__(self, folder, kind="classification", labels=2, version=3, thresholds=None, columns=COLUMNS, data=None):
         rows, level = data or draw_rows()
         self.columns = columns
         self.folder = folder
