@@ -91,6 +91,7 @@ def run_graph(body, inputs):
         ("classification", 2, 1, ["classes_", "probabilities_"]),
         ("classification", 2, 2, ["classes_", "probabilities_"]),
         ("classification", 7, 2, ["classes_", "probabilities_"]),
+        ("classification", 7, 3, ["classes_", "probabilities_"]),
         ("multilabel", 3, 2, ["probabilities_"]),
         ("regression", 1, 1, ["values_"]),
         ("regression", 3, 2, ["values_"]),
