@@ -70,7 +70,7 @@ def exact(folder: Path) -> Results:
     for task in (("regression", 2), ("classification", 2), ("classification", 5)):
         batch = boosting.make_batch(*boosting.make_mixed_rows(500, *task))
         forest = boosting.train(boosting.make_learner(boosting.MIXED, *task, version=3), [batch], 9)
-        yield f"trees of version 3 for {task[0]} with {task[1]} labels", np.frombuffer(boosting.join_bytes(forest), np.uint8)
+        yield f"trees of version 3 for {task}", np.frombuffer(boosting.join_bytes(forest), np.uint8)
 
 
 def steps(folder: Path) -> Results:
