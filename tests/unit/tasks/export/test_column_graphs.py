@@ -54,7 +54,7 @@ def draw_rows(count=1500, seed=0):
 class Model:
     """Trained trees, with the files that `predict` needs in a folder."""
 
-    def __init__(self, folder, kind="classification", labels=2, version=2, thresholds=None, columns=COLUMNS, data=None):
+    def __init__(self, folder, kind="classification", labels=2, version=3, thresholds=None, columns=COLUMNS, data=None):
         rows, level = data or draw_rows()
         self.columns = columns
         self.folder = folder
@@ -91,6 +91,7 @@ def run_graph(body, inputs):
         ("classification", 2, 1, ["classes_", "probabilities_"]),
         ("classification", 2, 2, ["classes_", "probabilities_"]),
         ("classification", 7, 2, ["classes_", "probabilities_"]),
+        ("classification", 7, 3, ["classes_", "probabilities_"]),
         ("multilabel", 3, 2, ["probabilities_"]),
         ("regression", 1, 1, ["values_"]),
         ("regression", 3, 2, ["values_"]),
