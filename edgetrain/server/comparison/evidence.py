@@ -28,7 +28,8 @@ from edgetrain.models.evaluation.verdicts import is_private, read_quality_of, ve
 from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
 from edgetrain.server.comparison.facts import TrackRecord
 from edgetrain.server.state.state_table import StateTable
-from edgetrain.storage.base import ObjectStore, find_record, read_record
+from edgetrain.server.state.version_interfaces import read_version_spec
+from edgetrain.storage.base import ObjectStore, find_record
 
 #: The rounds of a run whose clients and examples are counted, at even distances.
 MAX_COUNTED_ROUNDS: Final = 5
@@ -89,7 +90,7 @@ def read_track_record(
     is_change_accepted: bool | None,
 ) -> TrackRecord:
     """Return `make_track_record` of a published version. `measured` supplies the results that it lacks."""
-    spec = read_record(stores.models, keys.model_file(new.task, new.version, keys.SPEC_FILE), TaskSpec)
+    spec = read_version_spec(stores.models, new.task, new.version)
     own = read_yardstick(stores, new, measured)
     return make_track_record(spec, own, verdict_on(new), terms, is_change_accepted=is_change_accepted)
 

@@ -15,8 +15,7 @@ This module only collects the evidence. The terms:
 from dataclasses import replace
 from functools import partial
 
-from edgetrain import keys
-from edgetrain.contracts import DataIndex, Manifest, RunRecord, TaskSpec
+from edgetrain.contracts import DataIndex, Manifest, RunRecord
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
@@ -29,9 +28,8 @@ from edgetrain.server.comparison.judging import judge_pair, judge_version, read_
 from edgetrain.server.comparison.measuring import Evaluation, find_finished_result, measure_pair, pair_versions
 from edgetrain.server.comparison.on_test_set import make_scores, measure_both
 from edgetrain.server.state.comparisons import record_comparison
-from edgetrain.server.state.version_interfaces import find_change
+from edgetrain.server.state.version_interfaces import find_change, read_version_spec
 from edgetrain.server.validation.places import explain_missing_place
-from edgetrain.storage.base import read_record
 
 
 def judge_run_in_cloud(
@@ -56,7 +54,7 @@ def judge_run_in_cloud(
         deadline: The time of `time.monotonic` at which the measurement of the live version is given up.
     """
     models = stores.models
-    spec = read_record(models, keys.model_file(run.task, new.version, keys.SPEC_FILE), TaskSpec)
+    spec = read_version_spec(models, run.task, new.version)
     # The number of new examples and the stored results come from the data, and a protected run publishes neither.
     of_new, of_live = measure_both(models, new, live, test_set, index, deadline, counts_new=not run.is_protected)
     change = find_change(models.get, new, live)

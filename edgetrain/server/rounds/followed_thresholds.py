@@ -20,7 +20,8 @@ from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.models.evaluation.kept_thresholds import choose_predecessor, keep_thresholds
 from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.server.state.live_version import find_live_manifest
-from edgetrain.storage.base import ObjectStore, find_record, read_record
+from edgetrain.server.state.version_interfaces import read_version_spec
+from edgetrain.storage.base import ObjectStore, find_record
 
 #: Thresholds that differ by less than this share are the same, rounded differently.
 TOLERANCE: Final = 1e-4
@@ -75,7 +76,7 @@ def _resolve_thresholds(models: ObjectStore, run: RunRecord, spec: TaskSpec, liv
     classes = len(spec.labels)
     # A choice that is newer than the run is also newer than its input, and than its task's own thresholds.
     if WEIGHTS_OF in live.lineage and datetime.fromisoformat(live.created_at) > datetime.fromisoformat(run.created_at):
-        own = _read_own_spec(models, live)
+        own = read_version_spec(models, live.task, live.version)
         return normalize_thresholds(own.thresholds, classes) if own.labels == spec.labels else None
     if run.input.thresholds is not None:
         return None
@@ -88,8 +89,4 @@ def _resolve_thresholds(models: ObjectStore, run: RunRecord, spec: TaskSpec, liv
     earlier = choose_predecessor(base, live)
     if earlier is None or TASK_THRESHOLDS not in earlier.lineage:
         return normalize_thresholds(spec.thresholds, classes)
-    return keep_thresholds(earlier, _read_own_spec(models, earlier), spec).thresholds
-
-
-def _read_own_spec(models: ObjectStore, version: Manifest) -> TaskSpec:
-    return read_record(models, keys.model_file(version.task, version.version, keys.SPEC_FILE), TaskSpec)
+    return keep_thresholds(earlier, read_version_spec(models, earlier.task, earlier.version), spec).thresholds

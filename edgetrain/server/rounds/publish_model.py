@@ -57,6 +57,7 @@ from edgetrain.server.rounds.run_thresholds import read_base_thresholds
 from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_privacy
 from edgetrain.server.state.run_history import read_round_choice, read_run_record
 from edgetrain.server.state.threshold_versions import Measurement, publish_with_thresholds
+from edgetrain.server.state.version_interfaces import read_version_spec
 from edgetrain.storage.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 
 
@@ -147,7 +148,7 @@ def _follow_late_choice(stores: RoundStores, run: RunRecord, row: RunRow, manife
     thresholds = find_new_thresholds(stores, run)
     if thresholds is None:
         return manifest.version
-    spec = read_record(stores.models, keys.model_file(run.task, manifest.version, keys.SPEC_FILE), TaskSpec)
+    spec = read_version_spec(stores.models, run.task, manifest.version)
     # A retry after yet another choice needs another number, because a version's files never change.
     owner = f"{run.run_id}@{row.rounds_done}@{hashlib.sha256(repr(thresholds).encode()).hexdigest()}"
     now = datetime.fromtimestamp(clock(), UTC)
@@ -179,7 +180,7 @@ def _publish_thresholds(
 ) -> int:
     """Publish the weights of `version` with the thresholds that the run has measured, and return the new version."""
     base = read_record(stores.models, keys.model_file(run.task, version, keys.MANIFEST_FILE), Manifest)
-    spec = read_record(stores.models, keys.model_file(run.task, version, keys.SPEC_FILE), TaskSpec)
+    spec = read_version_spec(stores.models, run.task, version)
     # Caveats are sentences that limit what the metrics show. `measured_as` is set if the measured version does not fit
     # the task's current program, and may add some.
     caveats = () if run.measured_as is None else run.measured_as.caveats

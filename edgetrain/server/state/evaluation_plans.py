@@ -30,6 +30,7 @@ from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.inputs.tables.matching import match_classes, match_inputs
 from edgetrain.models.evaluation.lacking_classes import describe_unanswered
 from edgetrain.server.state.base_weights import plan_stored_carry
+from edgetrain.server.state.version_interfaces import read_version_spec
 from edgetrain.server.validation.evaluations import ON_FILES, EvaluationPlan
 from edgetrain.storage.base import ObjectStore, read_record
 
@@ -44,7 +45,7 @@ def plan_evaluation(
     Raises:
         InvalidRunInput: no program there would answer as the version does.
     """
-    version_spec = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
+    version_spec = read_version_spec(models, base.task, base.version)
     plan = _choose_program(models, base, version_spec, program, spec, is_remote=is_remote)
     classes = len(plan.spec.labels)
     # The version's decision thresholds, in the order of the chosen program's classes.

@@ -19,7 +19,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface, read_served_interface
 from edgetrain.models.inference.versions import explain_unusable
-from edgetrain.storage.base import ObjectStore, find_record, parse_record
+from edgetrain.storage.base import ObjectStore, find_record, parse_record, read_record
 
 
 def find_live(models: ObjectStore, task: str) -> Manifest | None:
@@ -35,6 +35,11 @@ def find_live(models: ObjectStore, task: str) -> Manifest | None:
     # A version that lacks files cannot answer. A trainer's version counts in spite of that, because its ONNX file can
     # be attached later, and is then not in this manifest.
     return None if live is None or (explain_unusable(live) and not live.has_trainer) else live
+
+
+def read_version_spec(models: ObjectStore, task: str, version: int) -> TaskSpec:
+    """Return the `task.json` with which a version was published."""
+    return read_record(models, keys.model_file(task, version, keys.SPEC_FILE), TaskSpec)
 
 
 def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Manifest | None) -> InterfaceChange | None:
