@@ -119,9 +119,8 @@ class Logs(Tables):
         cells = 0
         for log in self._logs:
             self._last_log = log
-            kept_reading, table = self._kept.get(log.key, (None, None))
-            if table is None or kept_reading != reading:
-                table = read_log(log.files, reading, self.sensors)
+            kept = self._kept.get(log.key)
+            table = kept[1] if kept is not None and kept[0] == reading else read_log(log.files, reading, self.sensors)
             if (cells := cells + len(table) * len(table.names)) <= MAX_KEPT_CELLS:
                 self._kept.setdefault(log.key, (reading, table))
             # Callers add notes, which must not reach the kept table.
