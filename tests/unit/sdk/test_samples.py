@@ -50,7 +50,7 @@ def test_a_table_gives_trees_and_says_what_they_take():
     assert (hall.values, volts.deviation) == (["east", "west"], 23)
     assert (task["labels"], task["learner"], task["task_origin"].kind) == (
         ("ok", "worn"),
-        edgetrain.Trees(version=2),
+        edgetrain.Trees(version=3),
         "clients",
     )
     for part in (

@@ -1,6 +1,5 @@
 """A simulation that overfits keeps an earlier round, which is better on rows that it has never seen."""
 
-import keras
 import numpy as np
 import pandas as pd
 import pytest
@@ -31,6 +30,8 @@ def make_rows(count: int, seed: int) -> tuple[np.ndarray, np.ndarray]:
 
 @pytest.mark.tensorflow
 def test_a_network_whose_loss_rises_goes_back():
+    import keras
+
     (x, y), (test_x, test_y), (new_x, new_y) = (make_rows(count, count) for count in (200, 300, 3000))
     keras.utils.set_random_seed(0)
     model = keras.Sequential([keras.Input([20]), keras.layers.Dense(64, "relu"), keras.layers.Dense(2, "softmax")])
