@@ -4,11 +4,14 @@ Every way to generate such a task calls `choose_model`: from all rows, from a sa
 description of the sites' tables.
 """
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from edgetrain.contracts.learners import NETWORK, Trees
 from edgetrain.errors import UsageError
 from edgetrain.tasks.files.model_file import MODEL
+
+#: Trees send a sum for each class and bin, so more classes make them slow, and several hundred overfill an update.
+MAX_TREE_CLASSES: Final = 100
 
 
 class ModelChoice(NamedTuple):

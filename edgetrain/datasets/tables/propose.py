@@ -17,6 +17,7 @@ taken nothing else from the data, except statistics with noise. The task's *orig
 sites or devices that keep their own rows.
 """
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -30,7 +31,7 @@ from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.counterparts import propose_from_counterpart
 from edgetrain.datasets.tables.files import Tables
-from edgetrain.datasets.tables.model_choice import ModelChoice, choose_model
+from edgetrain.datasets.tables.model_choice import MAX_TREE_CLASSES, ModelChoice, choose_model
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
@@ -67,6 +68,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(options, public)
     if public is None:
         survey = survey_tables(tables, parse_learned(options.learn), has_trees=has_trees)
+        if (instead := _propose_for_many_classes(request, survey, choice)) is not None:
+            return instead
         refine = None
     else:
         survey = describe_tables(tables, public)
@@ -85,6 +88,8 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     options = request.options
     has_trees = choice.has_trees
     survey = survey_sample(tables, options, request.origin, parse_learned(options.learn), has_trees=has_trees)
+    if (instead := _propose_for_many_classes(request, survey, choice)) is not None:
+        return instead
     # The second sentence, on the label's content, is replaced by one for samples.
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
@@ -97,6 +102,13 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     if survey.is_log and survey.source_column is None:
         reasons.append(LOOKS_LIKE_LOG)
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
+
+
+def _propose_for_many_classes(request: TaskRequest, survey: TableSurvey, choice: ModelChoice) -> Proposal | None:
+    """Return the proposal of a network, if the survey for the default trees has found too many classes for them."""
+    if request.model is not None or not choice.has_trees or len(survey.classes) <= MAX_TREE_CLASSES:
+        return None
+    return propose_task(replace(request, network_reason=f"there are more than {MAX_TREE_CLASSES} classes"))
 
 
 def propose_from_bounds(options: DataOptions, model: str | None = None) -> Proposal:

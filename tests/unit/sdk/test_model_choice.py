@@ -5,6 +5,7 @@ import shlex
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import edgetrain
@@ -12,6 +13,9 @@ from edgetrain.clients.shared.rules import allows_sums
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import SitePolicy
 from edgetrain.contracts.sites.policy import TaskPolicy
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.kinds import TaskRequest
+from edgetrain.datasets.tables.propose import propose_task
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.runs.inputs import compose
@@ -179,6 +183,25 @@ def test_central_training_gets_a_network(monkeypatch):
 def test_a_task_for_owners(options, model):
     said = find_choice(run_command("tasks", "new", "pumps", *options).stderr)
     assert (read_model(), model in said.partition(",")[0].partition("(")[0]) == (model, True)
+
+
+@pytest.mark.parametrize(
+    ("classes", "options", "model"), [(100, (), "trees"), (101, (), "network"), (101, ("--model", "trees"), "trees")]
+)
+def test_very_many_classes_get_a_network(classes, options, model):
+    rows = pd.DataFrame({"shake": np.random.default_rng(0).normal(size=20 * classes)})
+    rows.assign(state=[f"c{row % classes}" for row in rows.index]).to_csv("many.csv", index=False)
+    run_command("tasks", "new", "pumps", "--sample", "many.csv", *options)
+    assert read_model() == model
+    request = TaskRequest(
+        file=Path("all.py"),
+        folder=open_named_data(data := edgetrain.DataOptions(csv="many.csv", clients=2)),
+        options=data,
+        model=options[-1] if options else None,
+        say=print,
+    )
+    Path("all.py").write_text(propose_task(request).source)
+    assert read_model("all") == model
 
 
 @pytest.mark.parametrize(("named", "model"), [(None, "network"), ("network", "network"), ("trees", "trees")])
