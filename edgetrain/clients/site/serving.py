@@ -28,6 +28,9 @@ from edgetrain.storage.parts import delete_parts
 #: Work in progress is kept as long as in a site's bucket.
 KEPT_SECONDS: Final = limits.SITE_WORK_DAYS * 86_400
 SWEEP_SECONDS: Final = 3_600
+#: The first pause after work, and the factor by which each further one is longer, up to the usual pause.
+FIRST_PAUSE_SECONDS: Final = 0.2
+PAUSE_GROWTH: Final = 1.5
 
 
 def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: SitePolicy) -> bool:
@@ -73,10 +76,12 @@ def keep_working(
 ) -> None:
     """Call `once` without end.
 
-    The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does.
+    The pauses are short after work, because the run's next round is then about to open. They grow beyond the usual one
+    while the API does not answer. Raises `DeviceRefused` as `work_once` does.
     """
     # The usual pause, and the longest one while the API does not answer.
     pauses = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS)
+    max_pause = math.inf
     last_error = ""
     swept_at = -math.inf
     while True:
@@ -87,8 +92,11 @@ def keep_working(
             # was set back.
             if abs(time.time() - swept_at) >= SWEEP_SECONDS:
                 sweep(store, swept_at := time.time())
-            if not has_worked:
-                sleep(pauses.after(answered=True))
+            if has_worked:
+                max_pause = FIRST_PAUSE_SECONDS
+            else:
+                sleep(min(pauses.after(answered=True), max_pause))
+                max_pause *= PAUSE_GROWTH
             last_error = ""
         except (ApiUnavailable, ApiRefused) as error:
             if str(error) != last_error:

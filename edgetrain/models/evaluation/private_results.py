@@ -18,6 +18,8 @@ FINDINGS: Final = {
     "off": "Its probabilities are not true.",
     "unknown": "The test examples are too few to tell whether its probabilities are true.",
 }
+#: This replaces the sentence for `unknown` if a group's interval does not include its probability.
+MAY_BE_OFF: Final = "Its probabilities may be off, but the test examples are too few to be sure that it matters."
 
 
 def add_private_results(verdict: Verdict, results: PrivateResults | None) -> Verdict:
@@ -65,6 +67,9 @@ def _describe_calibration(calibration: Calibration) -> str:
     finding = FINDINGS[calibration.finding]
     if not calibration.groups:
         return finding
+    is_outside = any(not group.interval[0] <= group.probability <= group.interval[1] for group in calibration.groups)
+    if calibration.finding == "unknown" and is_outside:
+        finding = MAY_BE_OFF
     first, *others = calibration.groups
     rest = "".join(f"; at {_percent(group.probability)}, {_span(group)}" for group in others)
     return (

@@ -20,7 +20,7 @@ from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
-from edgetrain.contracts.round_metrics import RoundChoice
+from edgetrain.contracts.round_metrics import DECLINE, RoundChoice
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
@@ -70,6 +70,7 @@ def verdict_of(
     *,
     is_federated: bool,
     is_private: bool = False,
+    has_declined: bool = False,
     deviation: float | None = None,
     private_results: PrivateResults | None = None,
     learner: str | None = None,
@@ -83,13 +84,15 @@ def verdict_of(
         quality: its results in detail. Without them, the verdict says only what the metrics show.
         is_federated: whether the advice speaks of rounds, and not of epochs.
         is_private: whether it was trained with differential privacy.
+        has_declined: whether its run has gone back to it, because later rounds were worse.
         deviation: the standard deviation of the noise in the metrics.
         private_results: what a score histogram has shown besides metrics.
         learner: the name of the learner that has trained it, if any.
         task: the task's name, for the advice on what devices or sites have left out.
         thresholds: a classifier's thresholds by class, if there is no `quality` that has them.
     """
-    remedy = PRIVATE_REMEDY if is_private else _name_remedy(learner, "rounds" if is_federated else "epochs")
+    passes = "rounds" if is_federated else "epochs"
+    remedy = PRIVATE_REMEDY if is_private else _name_remedy(learner, passes, has_declined=has_declined)
     if isinstance(quality, Assessment):
         verdict = judge_assessment(metrics, quality, remedy, is_private=is_private)
     elif quality is not None or "ap50" in metrics:
@@ -120,16 +123,14 @@ def verdict_of(
     return append_caveats(verdict, (*list_omission_caveats(quality.omissions, quality.tested_by), *quality.caveats))
 
 
-def _name_remedy(learner: str | None, passes: str) -> str:
+def _name_remedy(learner: str | None, passes: str, *, has_declined: bool) -> str:
     """Return the settings that may train a model better. A learner takes no `--learning-rate`."""
-    longer = f"more {passes} (`--{passes}`)"
+    longer = "" if has_declined else f"more {passes} (`--{passes}`) or "
     if learner is None:
-        return f"{longer} or another `--learning-rate`"
+        return f"{longer}another `--learning-rate`"
     if learner == Trees.name:
-        return (
-            f"{longer} or other settings of `Trees` in the task's file (a split needs {2 * limits.MIN_GROUP} "
-            "training rows)"
-        )
+        rows = 2 * limits.MIN_GROUP
+        return f"{longer}other settings of `Trees` in the task's file (a split needs {rows} training rows)"
     return "more examples"
 
 
@@ -184,6 +185,7 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
         quality or read_quality_of(manifest),
         is_federated=lineage.get("architecture") in ("federated", "simulated"),
         is_private=is_private(manifest) or SIMULATED_PRIVACY in lineage,
+        has_declined=DECLINE in lineage,
         deviation=lineage.get(METRICS_DEVIATION),
         private_results=PrivateResults.from_lineage(lineage),
         learner=lineage.get("learner"),

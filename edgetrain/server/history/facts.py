@@ -211,6 +211,7 @@ class RunFacts:
             quality,
             is_federated=True,
             is_private=is_private,
+            has_declined=self.choice is not None and self.choice.decline is not None,
             deviation=last.metrics_deviation,
             private_results=last.private_results,
             learner=learner,

@@ -10,10 +10,10 @@ from sklearn import metrics
 
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec
-from edgetrain.contracts.private_results import PrivateResults
+from edgetrain.contracts.private_results import Calibration, PrivateResults, ProbabilityGroup
 from edgetrain.federated.privacy.noisy_scores import MAX_COUNTED_CLASSES, find_noisy_score
 from edgetrain.models.evaluation.assessments import TOO_NOISY
-from edgetrain.models.evaluation.private_results import FINDINGS
+from edgetrain.models.evaluation.private_results import FINDINGS, MAY_BE_OFF, list_private_remarks
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics import score_histograms
 from edgetrain.models.runtime.metrics.calibration_cells import EDGES
@@ -223,6 +223,13 @@ def test_a_verdict_warns_of_risks_that_are_too_low_and_survives_the_lineage():
     assert verdict.warning in verdict.sentences()
     assert verdict.remarks[-1].startswith(FINDINGS["off"])
     assert PrivateResults.from_lineage(found.details.to_lineage()) == found.details
+
+
+@pytest.mark.parametrize(("interval", "sentence"), [((0.1, 0.3), FINDINGS["unknown"]), ((0, 0.065), MAY_BE_OFF)])
+def test_the_sentence_on_too_few_examples_agrees_with_its_intervals(interval, sentence):
+    group = ProbabilityGroup(probability=0.18, share=sum(interval) / 2, interval=interval, is_off=False)
+    (remark,) = list_private_remarks(PrivateResults(calibration=Calibration(finding="unknown", groups=(group,))))
+    assert remark.startswith(sentence)
 
 
 def test_a_class_that_the_noise_hides_makes_the_score_say_nothing():

@@ -68,3 +68,14 @@ def test_the_command_saves_trees_of_an_earlier_round_and_its_report_says_why(tmp
     assert model.verdict.assessment.examples == last.verdict.assessment.examples > 350
     assert errors["kept"] < 0.97 * errors["last"]
     assert f"This is round {model.round} of 40, because" in (tmp_path / "kept" / "report.html").read_text()
+
+
+def test_a_run_that_has_gone_back_advises_no_further_rounds(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    x, y = make_rows(1000, 0)
+    rows = pd.DataFrame(x).add_prefix("x").assign(y=np.random.default_rng(0).permutation(y))
+    (tmp_path / "noisy.py").write_text(EAGER_TREES)
+    result = edgetrain.simulate("noisy.py", data=rows, label_column="y", rounds=30, save="kept", **QUICKLY)
+    assert result.run.model.round < 30
+    assert result.verdict.advice.startswith("Try other settings of `Trees`")
+    assert "more rounds" not in (tmp_path / "kept" / "report.html").read_text()
