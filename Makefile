@@ -1,9 +1,9 @@
 # `make` without a target lists all targets. Everything is installed into .venv/ and node_modules/ here.
 # It also has to work with Apple's GNU make 3.81.
-# The first Python of a supported version: Apple's python3 is too old, and Homebrew's may be too new.
-IS_SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 14))
+# TensorFlow has no build for a later Python.
+IS_SUPPORTED := import sys; sys.exit(sys.version_info[:2] != (3, 14))
 ifndef PYTHON
-PYTHON := $(firstword $(shell for name in python3 python3.13 python3.12 python3.11; do $$name -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$name; done) python3)
+PYTHON := $(firstword $(shell for name in python3 python3.14; do $$name -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$name; done) python3)
 endif
 BIN := .venv/bin
 # Each target installs what it needs. (Commands that need the detector or the fonts in node_modules install those themselves.)
@@ -35,7 +35,7 @@ install: $(INSTALLED) ## install all locked packages (the other targets do this 
 
 # The installer and the compiler come first, so that the engine can be compiled while the other packages arrive.
 .venv/.tools: requirements/dev.lock
-	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "edgetrain: $(PYTHON) is $$($(PYTHON) --version 2>/dev/null || echo missing): expected Python 3.11, 3.12 or 3.13 (make PYTHON=python3.12 ...)" >&2; exit 1; }
+	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "edgetrain: $(PYTHON) is $$($(PYTHON) --version 2>/dev/null || echo missing): expected Python 3.14 (make PYTHON=python3.14 ...)" >&2; exit 1; }
 	@# The import refuses a system that is not supported.
 	@$(PYTHON) -c 'import edgetrain'
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "edgetrain: $(PYTHON) cannot make virtual environments: apt-get install python3-venv"; exit 1; }

@@ -25,7 +25,7 @@ CONSTRAINTS: Final = HERE / "constraints.txt"
 #: and a device that is no larger than it has to be (docs/devices.md).
 OTHER_LOCKS: Final = ("serve", "site", "train", "train-gpu", "device")
 COMPILE: Final = (
-    *("pip", "compile", "--quiet", "--universal", "--python-version", "3.11", "--generate-hashes"),
+    *("pip", "compile", "--quiet", "--universal", "--python-version", "3.14", "--generate-hashes"),
     *("--no-emit-index-url", "--no-emit-find-links", "--no-annotate", "--no-header"),
 )
 

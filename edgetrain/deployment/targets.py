@@ -2,7 +2,7 @@
 
 A target has an architecture, a Python version, and the platform tags of the wheels that pip may install.
 
-`aws` is Lambda's `python3.13` on Amazon Linux 2023 (glibc 2.34); `host` is this machine, for the embedded cloud.
+`aws` is Lambda's `python3.14` on Amazon Linux 2023 (glibc 2.34); `host` is this machine, for the embedded cloud.
 """
 
 import sys
@@ -17,7 +17,7 @@ TargetName = Literal["aws", "host"]
 #: The variable that `edgetrain env` sets, so that the CDK's own command line synthesises for this machine.
 TARGET_VARIABLE: Final = "EDGETRAIN_TARGET"
 
-AWS_PYTHON: Final = "3.13"
+AWS_PYTHON: Final = "3.14"
 #: Amazon Linux 2023's glibc: wheels for newer ones do not load there. Tests check the tags and the lock files by it.
 AWS_GLIBC: Final = (2, 34)
 #: The glibc version of the newest tag in use: every package that we need has wheels with it or an older one.
@@ -32,7 +32,7 @@ ARCHITECTURES: Final = tuple(MACHINES)
 
 @dataclass(frozen=True, kw_only=True)
 class Target:
-    """The platform of a layer. `python` is a version such as "3.13".
+    """The platform of a layer. `python` is a version such as "3.14".
 
     `platforms` has the platform tags for pip, the newest first. It is empty for this machine, whose tags pip
     knows.
