@@ -308,7 +308,7 @@ def _choose_packages_folder(data_dir: Path) -> Path:
     try:
         shared = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "localcloud", FUNCTIONS)
         shared.mkdir(parents=True, exist_ok=True)
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return data_dir / FUNCTIONS
     return shared if os.access(shared, os.W_OK) else data_dir / FUNCTIONS
 

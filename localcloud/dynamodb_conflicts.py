@@ -36,7 +36,7 @@ def items_of(operation: str, body: bytes) -> list[Identity]:
             # `Key`.
             actions = [about for action in json.loads(body)["TransactItems"] for about in action.values()]
             return [identity_of(about["TableName"], about.get("Item") or about["Key"]) for about in actions]
-    except (LookupError, ValueError, TypeError, AttributeError, ArithmeticError):
+    except LookupError, ValueError, TypeError, AttributeError, ArithmeticError:
         return []
     return []
 

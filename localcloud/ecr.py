@@ -111,7 +111,7 @@ def images_of(manifest: Path) -> Iterator[Image]:
     """List the images in one of the CDK's asset manifests; none if it cannot be read."""
     try:
         listed: Mapping[str, Any] = json.loads(manifest.read_text()).get("dockerImages", {})
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
     for asset in listed.values():
         source = asset["source"]

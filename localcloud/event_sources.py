@@ -176,7 +176,7 @@ def _reported(payload: bytes, everything: set[str]) -> set[str]:
     answer = json.loads(payload) or {}
     try:
         named = {failure["itemIdentifier"] for failure in answer.get("batchItemFailures") or ()}
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return everything
     return named if named <= everything else everything
 

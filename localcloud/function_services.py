@@ -61,7 +61,7 @@ class CloudServices:
         backend = lambda_backends[ACCOUNT][REGION]
         try:
             record = qualified_function(name, qualifier)
-        except (UnknownFunctionException, UnknownAliasException):
+        except UnknownFunctionException, UnknownAliasException:
             record = None
         if record is None:
             arn = function_arn(name) + (f":{qualifier}" if qualifier else "")

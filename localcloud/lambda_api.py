@@ -101,7 +101,7 @@ class LambdaApi:
         record = latest_function(function.rpartition(":")[2])
         try:
             wanted = int(json.loads(body)["ReservedConcurrentExecutions"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             refused = Refused("InvalidParameterValueException", "ReservedConcurrentExecutions must be a number")
             return refused.reply(JSON)
         try:

@@ -52,7 +52,7 @@ def status(data_dir: Path) -> RunningCloud | None:
         running = from_description(written, data_dir.absolute())
     except FileNotFoundError:
         return None
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         file.unlink(missing_ok=True)
         return None
     if not is_running(running):

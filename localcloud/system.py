@@ -35,7 +35,7 @@ def started_at(pid: int) -> float | None:
     try:
         # The process's name is in parentheses, and may contain any character, so the last `)` ends it.
         _, _, after_name = (PROCESSES / str(pid) / "stat").read_text().rpartition(")")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     # After the name come the state, which is field 3 of proc(5), and later `starttime`, field 22, in clock ticks.
     state, *fields = after_name.split()
@@ -50,7 +50,7 @@ def _started_at_by_psutil(pid: int) -> float | None:
         if process.status() == psutil.STATUS_ZOMBIE:
             return None
         return monotonic_start(process)
-    except (psutil.Error, ValueError):  # the latter for a negative id
+    except psutil.Error, ValueError:  # the latter for a negative id
         return None
 
 

@@ -210,7 +210,7 @@ def arrays_cases() -> list[Case]:
     for name, body in files:
         try:
             expected = checked_inputs(name, _read(spec, name, body), (2, 3), (0, 10)).ravel().tolist()
-        except (InputInvalid, DataFileInvalid, DataInvalid):
+        except InputInvalid, DataFileInvalid, DataInvalid:
             expected = None
         cases.append({"name": name, "file": base64.b64encode(body).decode(), "expected": expected})
     return cases
@@ -275,7 +275,7 @@ def _encoded(columns: Columns, name: str, text: str) -> Case:
     try:
         table: Table = _read(spec, name, text.encode())
         expected = {"x": columns.encode(table, alone=True).ravel().tolist(), "lines": table.lines.tolist()}
-    except (InputInvalid, DataFileInvalid):
+    except InputInvalid, DataFileInvalid:
         return {"columns": columns.to_json(), "expected": None}
     notes = [remark for remark, _ in table.notes if not remark.startswith(("Skipped", JOINED))]
     return {"columns": columns.to_json(), "expected": {**expected, "notes": notes}}

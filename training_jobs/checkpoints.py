@@ -116,5 +116,5 @@ def _read_checkpoint(file: Path) -> tuple[State, dict[str, npt.NDArray[Any]]] | 
             metadata = opened.metadata() or {}
             state = State.model_validate_json(metadata[STATE_KEY])
             return state, {name: opened.get_tensor(name) for name in opened.keys()}  # noqa: SIM118
-    except (OSError, ValueError, KeyError, safetensors.SafetensorError):
+    except OSError, ValueError, KeyError, safetensors.SafetensorError:
         return None

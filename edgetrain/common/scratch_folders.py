@@ -92,7 +92,7 @@ def wait_for_lock(folder: Path) -> int | None:
     """Lock a folder once no other process does, and return the descriptor; None if the folder is gone by then."""
     try:
         handle = _open_folder(folder)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     try:
         with suppress(OSError):  # some network file systems have no locks

@@ -139,7 +139,7 @@ def explain_write_errors(path: Path) -> Iterator[None]:
     try:
         yield
     # These are not the file system's errors: a network has failed, or a pipe's reader has ended, as with `| head`.
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         raise
     except OSError as error:
         if error.errno is None:  # a library's own error

@@ -61,7 +61,7 @@ def _is_unchanged(request: Request, headers: Mapping[str, str]) -> bool:
         return False
     try:
         return parsedate_to_datetime(changed) <= parsedate_to_datetime(since)
-    except (TypeError, ValueError):  # ignore an invalid date
+    except TypeError, ValueError:  # ignore an invalid date
         return False
 
 

@@ -215,7 +215,7 @@ def _is_jwt(token: str) -> bool:
     """Return whether a token has the form of a JWT. Its signature is not checked."""
     try:
         jws.extract_compact(token.encode())
-    except (JoseError, ValueError):
+    except JoseError, ValueError:
         return False
     return True
 

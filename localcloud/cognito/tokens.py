@@ -139,7 +139,7 @@ def read_access_token(token: str, pool: Any, now: float) -> Mapping[str, Any] | 
     """
     try:
         claims = jwt.decode(token, key_set(pool), algorithms=[ALGORITHM]).claims
-    except (JoseError, ValueError):
+    except JoseError, ValueError:
         return None
     is_unexpired = isinstance(claims.get("exp"), int) and claims["exp"] > now
     is_pools_access_token = claims.get("iss") == issuer_of(pool) and claims.get("token_use") == "access"

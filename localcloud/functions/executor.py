@@ -193,7 +193,7 @@ class Executor:
                     self._pool.discard(process)
                 else:
                     self._pool.give_back(process)
-        except (Closed, PoolClosed):
+        except Closed, PoolClosed:
             return
         except Exception as error:  # of the package, the role or the machine: the invocation reports it
             LOGGER.warning("function %s could not be prepared: %s", configuration.name, error)

@@ -84,7 +84,7 @@ def _end_of(query: dict[str, str]) -> float | None:
             return signed.timestamp() + float(query["X-Amz-Expires"])
         # The older form of a URL has the time of its expiry, and the current one its lifetime.
         return float(query["Expires"])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return 0.0
 
 

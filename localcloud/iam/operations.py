@@ -82,7 +82,7 @@ def _cbor(body: bytes) -> dict[str, Any]:
     parser: Any = RpcV2CBORParser()
     try:
         parsed = parser.parse_data_item(parser.get_peekable_stream_from_bytes(body)) if body else {}
-    except (ValueError, IndexError, KeyError):
+    except ValueError, IndexError, KeyError:
         return {}
     return parsed if isinstance(parsed, dict) else {}
 

@@ -116,7 +116,7 @@ def _base64_encode(text: Any) -> str:
 def _base64_decode(text: Any) -> str:
     try:
         return base64.b64decode(_short(_string(text)), validate=True).decode()
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         raise ArgumentsWrong("not the Base64 of a text") from None
 
 

@@ -36,7 +36,7 @@ def read_token(token: str | None, query: str, length: int) -> list[Any]:
         return []
     try:
         content = json.loads(base64.b64decode(token, altchars=b"-_", validate=True))
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         content = None
     if not isinstance(content, list) or len(content) != length + 1 or content[0] != _digest(query):
         raise Refused("InvalidToken", f"Invalid Token: '{token}'")

@@ -85,7 +85,7 @@ def _follow(node: Any, segments: tuple[Segment, ...]) -> Any:
                 node = node[segment.name] if type(node) is dict else _missing(segment)
             else:
                 node = node[segment.index] if type(node) is list else _missing(segment)  # type: ignore[union-attr]
-        except (KeyError, IndexError):
+        except KeyError, IndexError:
             _missing(segment)
     return node
 

@@ -164,7 +164,7 @@ class ServiceAttempt(Attempt):
                 await self.wait(ended)
             finally:
                 ended.cancel()  # has no effect if it has ended
-        except (TimedOut, asyncio.CancelledError):
+        except TimedOut, asyncio.CancelledError:
             if "job" in lane.notes:
                 stop(lane.notes["job"])
             elif starting is not None:

@@ -15,7 +15,7 @@ def parse_timestamp(text: object) -> float | None:
     zone = "+00:00" if match[3] == "Z" else match[3]
     try:
         return datetime.fromisoformat(match[1] + zone).timestamp() + float(match[2] or 0)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

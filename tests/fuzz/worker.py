@@ -125,7 +125,7 @@ def _find_outcome(read: Callable[[bytes], object], body: bytes, folder: Path) ->
             read(body)
         except EdgetrainError:
             outcome = "refused"
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             raise
         except BaseException as error:  # a panic of a library in Rust is no Exception
             record(error, traceback.extract_tb(error.__traceback__))

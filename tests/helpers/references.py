@@ -32,7 +32,7 @@ def cached(name: str, case: Iterable[bytes], compute: Callable[[], Arrays], fold
         with safetensors.safe_open(file, "numpy") as stored:
             if stored.metadata() == key:
                 return {title: stored.get_tensor(title) for title in stored.keys()}  # noqa: SIM118 (not a dict)
-    except (FileNotFoundError, safetensors.SafetensorError):
+    except FileNotFoundError, safetensors.SafetensorError:
         pass  # a missing or damaged file is written again
     arrays = {title: np.array(values, order="C") for title, values in compute().items()}
     folder.mkdir(parents=True, exist_ok=True)

@@ -207,7 +207,7 @@ def _read_source(root: Path, file: str) -> Mentions:
     package = file.rpartition("/")[0].replace("/", ".")
     try:
         return read_mentions((root / file).read_bytes(), package)
-    except (FileNotFoundError, SyntaxError, ValueError):
+    except FileNotFoundError, SyntaxError, ValueError:
         # A deleted or broken file uses nothing. The tests that use it are still chosen, and report it.
         return Mentions()
 

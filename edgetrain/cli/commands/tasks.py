@@ -362,7 +362,7 @@ def build(
 
     try:
         document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects, fresh=fresh)
-    except (CloudNotRunning, NotDeployed):
+    except CloudNotRunning, NotDeployed:
         # Without an embedded cloud, the program is still built, and only the upload is left out: the first argument
         # below is None in place of the deployment. `--fresh` needs nothing more, because `deployment.build` has cleared
         # the task's cache before it failed.

@@ -86,7 +86,7 @@ def _end(process: "subprocess.Popen[bytes]") -> None:
             # The process leads its own session, so its id is also that of the group with its children.
             os.killpg(process.pid, number)
             process.wait(GRACE_SECONDS)
-        except (ProcessLookupError, subprocess.TimeoutExpired):
+        except ProcessLookupError, subprocess.TimeoutExpired:
             continue
     if process.stdout is not None:
         process.stdout.close()

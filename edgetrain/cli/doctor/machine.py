@@ -103,7 +103,7 @@ def docker() -> Finding:
             return warn(
                 "docker", f"{path} has no buildx, which builds the images", "install it: apt-get install docker-buildx"
             )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return warn("docker", f"{path} does not respond", do)
     return ok("docker", path)
 

@@ -92,5 +92,5 @@ def _parse_line(line: bytes) -> tuple[str, Progress] | None:
     try:
         name, changed_ns, size, offset, digest = json.loads(line)
         return str(name), Progress(int(changed_ns), int(size), int(offset), str(digest))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None

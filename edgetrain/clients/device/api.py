@@ -543,5 +543,5 @@ def _problem(body: bytes) -> tuple[str, str]:
         if "error" in problem:
             return str(problem["error"]["code"]), str(problem["error"]["message"])
         return "", str(problem["message"])
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return "", "no reason given"

@@ -353,7 +353,7 @@ class Models:
         try:
             if (previous := self.open_fallback()) is not None:
                 previous.answer(inputs)
-        except (ModelDiverged, InputInvalid):
+        except ModelDiverged, InputInvalid:
             return True
         return False
 

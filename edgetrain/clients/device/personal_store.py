@@ -128,7 +128,7 @@ class PersonalStore:
         """Return a release's record; None if it is missing or damaged."""
         try:
             return PersonalRecord.model_validate_json((self.folder / release / RECORD_FILE).read_bytes())
-        except (OSError, ValidationError):
+        except OSError, ValidationError:
             return None
 
     def read_file(self, release: str, sha256: str) -> bytes:
@@ -150,7 +150,7 @@ class PersonalStore:
             if record.weights is not None:
                 self.read_file(release, record.weights)
             return np.frombuffer(self.read_file(release, record.examples), "<u8")
-        except (OSError, DataInvalid):
+        except OSError, DataInvalid:
             return None
 
     def save(

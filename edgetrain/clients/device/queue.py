@@ -104,7 +104,7 @@ class Queue:
                 sighting = Sighting.model_validate(json.loads(head))
             except FileNotFoundError:  # dropped to make room
                 continue
-            except (OSError, ValueError, ValidationError):
+            except OSError, ValueError, ValidationError:
                 self.dropped += 1
                 self._disk.remove(path)
                 continue

@@ -54,7 +54,7 @@ class Releases:
             if not (folder / keys.REFERENCE_FILE).exists():
                 entries = [entry for entry in entries if entry.name != keys.REFERENCE_FILE]
             intact = all(sha256_of_file(folder / entry.name) == entry.sha256 for entry in entries)
-        except (OSError, ValidationError, ReleaseRefused):
+        except OSError, ValidationError, ReleaseRefused:
             return None
         return manifest if intact else None
 

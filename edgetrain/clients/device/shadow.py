@@ -44,7 +44,7 @@ class Shadow:
             # `answer` returns the version, its answers, and the doubtful detections.
             answered = previous.answer(inputs)[1].counts
         # The previous version may need other columns or windows. The stage does not depend on this comparison alone.
-        except (InputInvalid, ModelDiverged):
+        except InputInvalid, ModelDiverged:
             answered = None
         self._saved_seconds -= self._clock() - now
         if answered is None:

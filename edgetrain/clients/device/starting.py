@@ -134,7 +134,7 @@ def open_device(
                 personal=personal if is_personal else None,
             )
         # `models.close` records a regular end. Without it, this start counts against a version that is still on trial.
-        except (UsageError, OSError, KeyboardInterrupt):  # such as bad input, or a closed pipe
+        except UsageError, OSError, KeyboardInterrupt:  # such as bad input, or a closed pipe
             models.close()
             raise
         models.close()  # not after another error, which the version may have caused

@@ -118,7 +118,7 @@ class StateFile:
         for file in self._files:
             try:
                 return State.model_validate_json(file.read_bytes())
-            except (OSError, ValidationError):
+            except OSError, ValidationError:
                 continue  # read the copy, or start without a state
         return State()
 

@@ -228,7 +228,7 @@ class Watcher:
             return StoredCounts.model_validate_json(self._file.read_bytes())
         except FileNotFoundError:
             return StoredCounts()
-        except (OSError, ValidationError):
+        except OSError, ValidationError:
             self._say(f"{self._file} is damaged, so this device learns its usual input anew")
             return StoredCounts()
 

@@ -165,5 +165,5 @@ def _decode(body: bytes) -> list[Chapter] | None:
                 )
                 for number in range(sum(name.startswith("division") for name in arrays))
             ]
-    except (zipfile.BadZipFile, ValueError, KeyError, EOFError, OSError):
+    except zipfile.BadZipFile, ValueError, KeyError, EOFError, OSError:
         return None

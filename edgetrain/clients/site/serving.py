@@ -50,7 +50,7 @@ def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: Site
     try:
         # None asks for work in any run.
         asked = courier.ask(policy, None)
-    except (OSError, MemoryError):  # such as a full disk, which ends the process
+    except OSError, MemoryError:  # such as a full disk, which ends the process
         # Deleting the unfinished downloads frees space. `give_up` then reports the failure to the operator.
         delete_parts(store, layout.PARTS)
         courier.give_up(policy, None)

@@ -155,7 +155,7 @@ def _read_sums(folder: Path) -> Mapping[str, str]:
     """Return path -> SHA-256 (hex) of a copy's original files; an empty mapping if `folder` has no copy."""
     try:
         lines = (folder / SUMS).read_text().splitlines()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return {}
     return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
 

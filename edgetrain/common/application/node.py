@@ -105,7 +105,7 @@ def is_new_enough(node: str | None) -> bool:
         return False
     try:
         answer = subprocess.run([node, "--version"], capture_output=True, text=True, timeout=30, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     version = re.match(r"v(\d+)\.(\d+)\.", answer.stdout)
     return version is not None and tuple(map(int, version.groups())) >= MIN_VERSION

@@ -61,7 +61,7 @@ def is_application(folder: Path) -> bool:
         return True
     try:
         package = json.loads((folder / "package.json").read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     is_ours = isinstance(package, dict) and package.get("name") == "edgetrain"
     return is_ours and ((folder / "cdk.json").is_file() or (folder / "stacks").is_dir())

@@ -146,7 +146,7 @@ def tree_of(source: bytes) -> ast.Module:
     """Parse a source. Return an empty module for a syntax error, because executing the file reports it better."""
     try:
         return ast.parse(source)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ast.Module([], [])
 
 

@@ -80,7 +80,7 @@ def _numbers(where: str, rows: list[Any], size: int) -> npt.NDArray[np.float64]:
         values = np.asarray(rows, np.float64)
         if np.isfinite(values).all():
             return values
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         pass  # the wrong entry is reported below
     for sample, row in enumerate(rows):
         numbers = _flat(row)

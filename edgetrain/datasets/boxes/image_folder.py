@@ -97,7 +97,7 @@ class ImageFolder:
         """Return the size of a file or folder; None if it does not exist, or the name is invalid."""
         try:
             return (self._folder / path).stat().st_size
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def _correct_path(self, path: str) -> str:

@@ -64,7 +64,7 @@ def _digest(file: Path) -> str | None:
     """Return the SHA-256 of a file's content; None if it cannot be unpacked."""
     try:
         return hashlib.sha256(read_unpacked(file)).hexdigest()
-    except (gzip.BadGzipFile, zlib.error, EOFError):
+    except gzip.BadGzipFile, zlib.error, EOFError:
         return None
 
 

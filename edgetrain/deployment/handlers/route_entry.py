@@ -66,7 +66,7 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
             logger.warning("a service is away", exc_info=True)
             code = error.code
             response = refusal(error.code, str(error), retry_after=error.retry_after)
-        except (TransientError, ClientError, BotoCoreError):
+        except TransientError, ClientError, BotoCoreError:
             logger.exception("a service failed")
             code = "storage_unavailable"
             response = refusal(code, "what is stored cannot be read now", retry_after=5)

@@ -74,6 +74,6 @@ def open_seed(sealed: str, key: PrivateKey, context: bytes) -> bytes | None:
     """Decrypt a mask's seed. Return None if it is invalid, or was encrypted for another key or in another context."""
     try:
         seed = SUITE.decrypt(base64.b64decode(sealed), key, info=context)
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         return None
     return seed if len(seed) == SEED_BYTES else None

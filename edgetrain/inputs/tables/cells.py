@@ -210,7 +210,7 @@ def plain_numbers(cells: Cells, missing: Collection[str], mark: Mark | None = ".
     try:
         # The kind "T" is NumPy's type for strings of any length.
         values = (np.where(cells == "", "nan", cells) if cells.dtype.kind == "T" else cells).astype(np.float64)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     gaps = np.isnan(values) | np.isin(values, gap_numbers(missing))
     return None if np.isinf(values).any() else Numbers(np.where(gaps, np.nan, values), gaps)

@@ -172,7 +172,7 @@ def _parse_text(text: str, *, day_first: bool) -> datetime | None:
             dayfirst=day_first and unordered is not None,
             tzinfos={"UTC": 0},
         )
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return moment
 

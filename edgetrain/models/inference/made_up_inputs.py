@@ -94,7 +94,7 @@ def find_finite_answer(
         numbers = made_up.clip(low, high).astype(np.float32)
         try:
             answer = model.run(np.resize(numbers, model.shape), output).ravel()
-        except (DataInvalid, ModelDiverged):  # they are not ids of its embeddings, or its boxes are not finite
+        except DataInvalid, ModelDiverged:  # they are not ids of its embeddings, or its boxes are not finite
             continue
         if np.isfinite(answer).all():
             return numbers, answer

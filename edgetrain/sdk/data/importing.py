@@ -222,7 +222,7 @@ def program_in_use(federation: Federation, task: str) -> ProgramPointer | None:
     """Return the program that a new run of this task would use, or None if no run can start."""
     try:
         return read_program(federation.models, read_index(federation.data, task))[0]
-    except (DataNotFound, TaskNotBuilt, TaskChanged):
+    except DataNotFound, TaskNotBuilt, TaskChanged:
         return None
 
 

@@ -219,7 +219,7 @@ def _read_record(data: ObjectStore, task: str) -> SideHistory:
     body = data.get(keys.known_sides(task))
     try:
         return _decode_record(body)
-    except (BadZipFile, EOFError, KeyError, ValueError):  # it is damaged, and the data sets are read again
+    except BadZipFile, EOFError, KeyError, ValueError:  # it is damaged, and the data sets are read again
         return SideHistory()
 
 

@@ -88,7 +88,7 @@ def find_sides(data: ObjectStore, index: DataIndex, known: KnownSides, *, is_tra
     """
     try:
         return collect_sides(read_parts(data, index, known), is_trained=is_trained)
-    except (ObjectNotFound, DataInvalid):
+    except ObjectNotFound, DataInvalid:
         return None
 
 

@@ -86,7 +86,7 @@ def _can_answer(rows: Any, running: Running) -> bool:
     """Return whether a version answers these rows. The trial is not recorded."""
     try:
         answer_rows(running, rows)
-    except (UsageError, PictureInvalid, ModelDiverged):
+    except UsageError, PictureInvalid, ModelDiverged:
         return False
     return True
 

@@ -175,7 +175,7 @@ class _Examination:
         while True:
             try:
                 return ask_for_token(sign_in.url, accounts.require_machine(sign_in, created.name))
-            except (SignInFailed, SignInUnavailable, UserNotFound):  # a new app client or domain may not be known yet
+            except SignInFailed, SignInUnavailable, UserNotFound:  # a new app client or domain may not be known yet
                 if not self._pause():
                     raise
 

@@ -49,7 +49,7 @@ def check_round(federation: Federation, name: str) -> Finding:
     """
     try:
         _import_digits(federation, name)
-    except (ExtraMissing, ModuleNotFoundError):
+    except ExtraMissing, ModuleNotFoundError:
         return warn(TOPIC, "not checked, because its task needs TensorFlow and scikit-learn", install_command())
     run_input = {
         "task": name,

@@ -161,7 +161,7 @@ def _find_program(federation: Federation, index: DataIndex) -> tuple[ProgramPoin
     """Return the stored program for these data with its `task.json`, or None if there is none that fits them."""
     try:
         return read_program(federation.models, index)
-    except (TaskNotBuilt, TaskChanged):
+    except TaskNotBuilt, TaskChanged:
         return None
 
 

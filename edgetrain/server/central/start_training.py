@@ -159,7 +159,7 @@ def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput)
     """
     try:
         program, spec = read_program(stores.models, index)
-    except (TaskNotBuilt, TaskChanged):
+    except TaskNotBuilt, TaskChanged:
         return _OfProgram()
     refuse_central_training(run_input.task, spec.learner)
     is_detector = spec.kind == "detection"

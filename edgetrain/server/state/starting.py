@@ -239,7 +239,7 @@ def _parse_own_input(execution: Execution, name: str, run_id: str) -> RunInput |
     """Return the input of the execution `name` with the run's id, or None if it is invalid or another run's."""
     try:
         parsed = parse_input(json.loads(execution.input or "null"), stored=True)
-    except (InvalidRunInput, ValueError):
+    except InvalidRunInput, ValueError:
         return None
     # An input without a `run_id` belongs to the run that is named like its execution.
     return parsed.model_copy(update={"run_id": run_id}) if (parsed.run_id or name) == run_id else None

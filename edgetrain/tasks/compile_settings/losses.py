@@ -220,7 +220,7 @@ def _takes_class_numbers(loss: Any, outputs: Outputs) -> bool:
     try:
         # The labels are all ones, and the predictions are equal probabilities. Only the result's shape matters.
         values = (loss.call if isinstance(loss, keras.losses.Loss) else loss)(ones, ones / shape[-1])
-    except (ValueError, tf.errors.InvalidArgumentError):
+    except ValueError, tf.errors.InvalidArgumentError:
         return True
     # A proper result keeps the first axes of the labels: it is one number, one for each example, and so on.
     return tuple(values.shape) not in [shape[:end] for end in range(len(shape) + 1)]

@@ -164,7 +164,7 @@ def _find_equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str
     answers = logits if outputs.kind == "regression" else keras.activations.get(activation)(logits)
     try:
         fresh.update_state(outputs.truths(labels)[0], answers)
-    except (ValueError, tf.errors.InvalidArgumentError):
+    except ValueError, tf.errors.InvalidArgumentError:
         # Keras cannot apply the metric to these labels, for example a recall to class numbers.
         return name if _has_defaults(metric) else None
     wanted = float(np.mean(fresh.result()))

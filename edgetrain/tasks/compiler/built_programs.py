@@ -154,7 +154,7 @@ def task_sha256(task: Task) -> str | None:
         return executed_sha256
     try:
         file = Path(inspect.getfile(type(task)))
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return None
     return digest_of(read_sources(file, module)) if file.is_file() else None
 
@@ -205,7 +205,7 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
         spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
         built = BuiltProgram(task, model, program_id, spec, files, remarks=remarks, architecture=architecture)
         return replace(built, backbones=tuple(record["backbones"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
 
 

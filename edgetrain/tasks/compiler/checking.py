@@ -162,7 +162,7 @@ def _agrees_on_repeats(
         with _blaming(reference, None, False):
             _check_answers(engines, reference, weights, few, repeats)
             _check_steps(engines, reference, weights, few, [repeats, np.arange(count)])
-    except (ProgramInvalid, TaskInvalid):
+    except ProgramInvalid, TaskInvalid:
         return False
     return True
 

@@ -91,7 +91,7 @@ def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
         try:
             wanted = [value for value in values if isinstance(value, tf.TensorSpec)]
             trace = tf.function(function, autograph=False).get_concrete_function(*wanted)
-        except (TypeError, ValueError, NotImplementedError, AttributeError):  # the eager call raises a real error again
+        except TypeError, ValueError, NotImplementedError, AttributeError:  # the eager call raises a real error again
             return None
     # The scope has a value for each variable that the call has assigned. Only floats count: a random generator's state,
     # which is whole numbers, may change.

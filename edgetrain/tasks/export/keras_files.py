@@ -126,7 +126,7 @@ def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
     try:
         # Safe mode would refuse `Lambda` layers. It is not needed for a file that this process has just written.
         loaded = keras.models.load_model(path, custom_objects=own_classes(model), compile=False, safe_mode=False)
-    except (NameError, NotImplementedError, TypeError, ValueError):
+    except NameError, NotImplementedError, TypeError, ValueError:
         # The model has functions of the user's own, which whoever loads the file has to provide. The model in memory is
         # then checked in place of the file.
         loaded = model

@@ -91,7 +91,7 @@ def _saved_model(task: Task) -> dict[str, bytes]:
             save_keras_model(model, path)
             # This only tries whether the job will be able to load the file.
             keras.models.load_model(path)
-        except (NotImplementedError, TypeError, ValueError):
+        except NotImplementedError, TypeError, ValueError:
             # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.
             return {}
         settings = {"name": task.name, "labels": task.labels, "kind": task.kind, "class_weight": class_weight_of(task)}

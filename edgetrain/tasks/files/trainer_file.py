@@ -344,7 +344,7 @@ def _accepts(function: Callable[..., Any], arguments: tuple[str, ...]) -> bool:
         signature = inspect.signature(function)
         is_weighted = arguments == FIRST and SAMPLE_WEIGHT in signature.parameters
         signature.bind(*arguments, **({SAMPLE_WEIGHT: None} if is_weighted else {}))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

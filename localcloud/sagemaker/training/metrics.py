@@ -43,6 +43,6 @@ def _number(match: "re.Match[str] | None") -> float | None:
     """
     try:
         value = float(match[1]) if match else math.nan
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return value if math.isfinite(value) else None

@@ -85,7 +85,7 @@ def main(folder: str) -> None:
     for helper in threads() - others:
         try:
             blocked = int(status(helper, "SigBlk"), 16)
-        except (FileNotFoundError, ProcessLookupError):  # it has ended, on a slow machine
+        except FileNotFoundError, ProcessLookupError:  # it has ended, on a slow machine
             continue
         assert all(blocked >> (number - 1) & 1 for number in (signal.SIGINT, signal.SIGTERM, signal.SIGALRM))
     assert not signal.pthread_sigmask(signal.SIG_BLOCK, []) & {signal.SIGINT, signal.SIGTERM}

@@ -272,7 +272,7 @@ def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
         try:
             spec = TaskSpec.model_validate_json(json.dumps(task))
             steps = laid_out(spec)
-        except (ValidationError, ProgramInvalid):
+        except ValidationError, ProgramInvalid:
             counts["refused"] += 1
             continue
         if (

@@ -108,7 +108,7 @@ def free_pair() -> int:
             port = int(first.getsockname()[1])
             try:
                 second.bind((LOOPBACK, port + 1))
-            except (OSError, OverflowError):
+            except OSError, OverflowError:
                 continue
             return port
     raise AssertionError("no two free ports beside each other")

@@ -121,7 +121,7 @@ def _object(body: bytes) -> Mapping[str, Any]:
     # Routes accept a byte order mark, so the record does too. Deeply nested JSON raises `RecursionError`.
     try:
         document = json.loads(body.removeprefix(BOM_UTF8)) if len(body) <= limits.STATE_PAYLOAD_BYTES else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}
 

@@ -288,7 +288,7 @@ class Rollouts:
     def _is_intact(self, entry: FileEntry) -> bool:
         try:
             read_verified(self.models, entry.key, entry.sha256)
-        except (DataInvalid, ObjectNotFound):
+        except DataInvalid, ObjectNotFound:
             return False
         return True
 

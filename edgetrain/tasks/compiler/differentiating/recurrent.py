@@ -130,7 +130,7 @@ def _pure_step(
     try:
         step = ScanStep.of(called, states, sequences)
     # A cell with several outputs fails here, for example. If it has a real fault, unrolling raises the error again.
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         step = None
     changed = [
         new for store, old in zip(stores, before, strict=True) for key, new in store.items() if new is not old.get(key)

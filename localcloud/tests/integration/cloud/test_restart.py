@@ -142,7 +142,7 @@ def write_until_it_is_gone(known: Killed, writer: int) -> None:
     try:
         for write in storm(known, writer):
             write()
-    except (BotoCoreError, ClientError):
+    except BotoCoreError, ClientError:
         return
 
 

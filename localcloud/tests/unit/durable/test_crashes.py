@@ -167,7 +167,7 @@ def change_services(data: Data) -> tuple[list[str], set[str], list[str], set[str
     for change, names, values in changes:
         try:
             change()
-        except (ResponseParserError, ClientError):
+        except ResponseParserError, ClientError:
             return *acknowledged, names, values
         acknowledged = (names, values)
     return *acknowledged, *acknowledged

@@ -215,7 +215,7 @@ def change_people(data: Data, pool: str) -> tuple[Any, Any]:
     for change, made in changes:
         try:
             change()
-        except (ResponseParserError, ClientError):
+        except ResponseParserError, ClientError:
             return acknowledged, made
         acknowledged = made
     return acknowledged, acknowledged
