@@ -24,7 +24,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 
@@ -76,7 +76,6 @@ MAX_PAUSE: Final = 15
 #: Much longer than a round takes.
 ROUND_SECONDS: Final = 1_800
 AVAILABILITY: Final = Availability(examples=10)
-T = TypeVar("T")
 
 
 @dataclass
@@ -87,7 +86,7 @@ class Times:
     away: list[str] = field(default_factory=list)
     answered: list[float] = field(default_factory=list)
 
-    def of(self, kind: str, ask: Callable[[], T]) -> T:
+    def of[T](self, kind: str, ask: Callable[[], T]) -> T:
         """Return the result of `ask`, repeated until there is an answer, with growing pauses as on devices."""
         pauses = Pauses(RETRY_SECONDS, MAX_PAUSE)
         while True:

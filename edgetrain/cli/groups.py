@@ -13,7 +13,7 @@ import sys
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 import typer
 from typer.core import TyperCommand, TyperGroup
@@ -35,8 +35,6 @@ SHARED: Final[dict[str, tuple[Any, Any]]] = {
 }
 #: The options that choose the parameter `deployment`.
 OF_DEPLOYMENT: Final = ("cloud", "stack", "data_dir")
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 class _PlainHelp:
@@ -94,7 +92,9 @@ class Commands(typer.Typer):
     `~` is expanded in all paths, because a shell does not in `--out=~/x`.
     """
 
-    def command(self, name: str | None = None, **settings: Any) -> Callable[[Command], Command]:
+    def command[Command: Callable[..., Any]](
+        self, name: str | None = None, **settings: Any
+    ) -> Callable[[Command], Command]:
         """Register a command like Typer."""
         register = super().command(name, cls=_Command, **settings)
 

@@ -11,7 +11,7 @@ the panels. It is imported on use, because every command imports this module.
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 #: The titles of the help's parts. `OTHER` is the panel of options that name none.
 EXAMPLES: Final = "Examples"
@@ -19,8 +19,6 @@ USUAL: Final = "Usual options"
 OTHER: Final = "Other options"
 #: Width of the column with the options' names.
 NAMES_WIDTH: Final = 26
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +40,7 @@ class Layout:
     summary: Mapping[str, str] = field(default_factory=dict)
     hidden: tuple[str, ...] = ()
 
-    def __call__(self, command: Command) -> Command:
+    def __call__[Command: Callable[..., Any]](self, command: Command) -> Command:
         """Attach the layout to a command's function."""
         vars(command)["layout"] = self
         return command

@@ -2,13 +2,9 @@
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 
-def map_at_once(function: Callable[[Item], Result], items: Iterable[Item], at_once: int) -> list[Result]:
+def map_at_once[Item, Result](function: Callable[[Item], Result], items: Iterable[Item], at_once: int) -> list[Result]:
     """Return `function(item)` for all items, in their order, with up to `at_once` calls at the same time.
 
     If `at_once` is 1, no thread is started.

@@ -20,14 +20,11 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final
 
 from edgetrain.common.quiet import STANDARD_ERROR, aloud, outside
 from edgetrain.common.text.printable import printable
 from edgetrain.notes import keep_code, mark_routine
-
-Note = TypeVar("Note", bound=Callable[..., None])
-Item = TypeVar("Item")
 
 IMPORTING, BUILDING, CONVERTING, CHECKING, FREEZING = PHASES = (
     "importing TensorFlow",
@@ -50,7 +47,7 @@ MARK: Final = "is_on_standard_error"
 CLEAR: Final = "\r\x1b[K"
 
 
-def on_standard_error(note: Note) -> Note:
+def on_standard_error[Note: Callable[..., None]](note: Note) -> Note:
     """Mark a function that prints its notes to standard error.
 
     If that is a terminal, a build draws its progress there.
@@ -213,7 +210,7 @@ def showing_progress(note: Callable[[str], None]) -> Iterator[None]:
         _CURRENT.reading = earlier
 
 
-def track(work: str, items: Iterable[Item], total: int, count: Callable[[], int] | None = None) -> Iterator[Item]:
+def track[Item](work: str, items: Iterable[Item], total: int, count: Callable[[], int] | None = None) -> Iterator[Item]:
     """Yield the items, and show what share of the work is done, if `showing_progress` has opened a display.
 
     Args:

@@ -11,7 +11,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
 from pathlib import Path
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from edgetrain import limits
 
@@ -59,7 +59,7 @@ class Pieces:
         return b"".join(slices)
 
 
-Body: TypeAlias = bytes | Pieces
+type Body = bytes | Pieces
 
 
 def buffers_of(body: Body) -> Iterable[bytes | memoryview]:

@@ -18,12 +18,12 @@ ModelResults = Quality | Assessment
 ResultsT = TypeVar("ResultsT", bound=ModelResults)
 
 
-def add_caveats(results: ResultsT, caveats: Sequence[str]) -> ResultsT:
+def add_caveats[ResultsT: ModelResults](results: ResultsT, caveats: Sequence[str]) -> ResultsT:
     """Return a model's results with more caveats, each once."""
     return cast("ResultsT", results.model_copy(update={"caveats": tuple(dict.fromkeys((*results.caveats, *caveats)))}))
 
 
-def add_source_kind(results: ResultsT, kind: str | None) -> ResultsT:
+def add_source_kind[ResultsT: ModelResults](results: ResultsT, kind: str | None) -> ResultsT:
     """Return a model's results on an imported test set with what its sources are (`DataIndex.source_kind`)."""
     counts = results.test if isinstance(results, Quality) else results
     # Whole test clients and a forecast's periods take the place of the import's sources.

@@ -7,7 +7,7 @@ A *record* is any `Contract`, the project's frozen pydantic model. The server ca
 record to more readers, and `sdk/data/erasure/` calls it to remove examples from stored records.
 """
 
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from edgetrain.contracts.base import Contract
 
@@ -15,10 +15,8 @@ from edgetrain.contracts.base import Contract
 #: The field needs an empty default, because `drop_examples` resets it to that.
 SINGLE_EXAMPLES: Final = "single examples"
 
-Record = TypeVar("Record", bound=Contract)
 
-
-def drop_examples(record: Record) -> Record:
+def drop_examples[Record: Contract](record: Record) -> Record:
     """Return a record in which every marked field has its default, at any depth."""
     fields = {}
     for name, field in type(record).model_fields.items():

@@ -15,7 +15,7 @@ earlier release refuse unknown fields.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, Literal, Self, TypeVar
+from typing import Any, Final, Literal, Self
 
 from pydantic import BaseModel, Field, model_validator
 
@@ -27,7 +27,6 @@ from edgetrain.contracts.privacy.examples import MIN_NORM_OR_RATE, ExamplePrivac
 from edgetrain.contracts.scaling import SCALING, SCALING_ROWS, Scaling
 from edgetrain.contracts.tunable import OwnValues
 
-Settings = TypeVar("Settings", bound=BaseModel)
 #: The optimiser of a central training (`training_jobs.optimizer`).
 CentralOptimizer = Literal["adam", "muon"]
 #: The optimiser of a client. It starts anew in each round, except for `shared_moments`.
@@ -435,6 +434,6 @@ class TrainingDefaults(Contract):
         epochs = min(self.epochs, max(limits.MIN_EPOCHS, round(self.examples_seen / count)))
         return self.model_copy(update={"epochs": epochs, "examples_seen": None})
 
-    def fill(self, settings: Settings) -> Settings:
+    def fill[Settings: BaseModel](self, settings: Settings) -> Settings:
         """Return a training's input or hyperparameters with these values in the fields that were not given."""
         return settings.model_copy(update=self.model_dump(exclude={"examples_seen", *settings.model_fields_set}))

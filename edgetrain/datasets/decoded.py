@@ -9,10 +9,7 @@ A device's `DataFolder` owns the cache, and marks the beginning and the end of e
 
 from collections.abc import Callable, Hashable
 from pathlib import Path
-from typing import Any, TypeVar, cast
-
-#: Whatever the caller's `decode` returns: an array, or a tuple that contains one.
-Pixels = TypeVar("Pixels")
+from typing import Any, cast
 
 
 def read_version(path: Path) -> tuple[int, ...]:
@@ -30,7 +27,7 @@ class Decoded:
         self._earlier: dict[Hashable, Any] = {}
         self._current: dict[Hashable, Any] = {}
 
-    def get(
+    def get[Pixels](
         self,
         path: Path,
         shape: tuple[int, ...],

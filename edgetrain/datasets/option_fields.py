@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated, Any, Final, Literal, Protocol, TypeAlias
+from typing import Annotated, Any, Final, Literal, Protocol
 
 from edgetrain.common.option_panels import DATASET, FOLDERS, IMAGES, PUBLIC, RECORDINGS, SPLIT, TABLES
 from edgetrain.common.options import Option
@@ -33,7 +33,7 @@ class Frame(Protocol):
 
 
 #: One DataFrame, or one for each client.
-Frames: TypeAlias = Frame | Mapping[Any, Frame] | Sequence[Frame]
+type Frames = Frame | Mapping[Any, Frame] | Sequence[Frame]
 
 
 class Learned(StrEnum):

@@ -68,7 +68,7 @@ def find_settings(task: TaskLike) -> InputSettings | None:
     return None if entry is None else parse_settings(entry)
 
 
-def require_settings(task: TaskLike, expected: type[Settings]) -> Settings:
+def require_settings[Settings: InputSettings](task: TaskLike, expected: type[Settings]) -> Settings:
     """Return a task's `input_kind`, or raise `ProgramInvalid` if it is not of this class."""
     if not isinstance(settings := find_settings(task), expected):
         raise ProgramInvalid(f"the task does not take {expected.kind}: expected input_kind = {expected.__name__}(...)")

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy.typing as npt
 
@@ -14,13 +14,13 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split
 
 #: A task's name or file, a `Task`, a Keras model, or a function that builds one. A Keras model is callable, too.
-TaskLike: TypeAlias = str | PathLike[str] | Task | Callable[..., Any]
+type TaskLike = str | PathLike[str] | Task | Callable[..., Any]
 #: Labelled examples in memory: `(x, y)`, `(x, y, weights)`, or a pandas DataFrame, for which `Frame` stands.
-TestLike: TypeAlias = tuple[Any, Any] | tuple[Any, Any, Any] | Frame
+type TestLike = tuple[Any, Any] | tuple[Any, Any, Any] | Frame
 #: Training data. A mapping has each client's examples or folder by its name, and a sequence each client's examples. A
 #: single set of examples is divided among clients. A path or `DataOptions` names files, and a `ClientSource` is a
 #: reader of them. A `Split` says how to divide a task's own examples among clients at random.
-DataLike: TypeAlias = (
+type DataLike = (
     Mapping[Any, TestLike | str | PathLike[str]]
     | Sequence[TestLike]
     | TestLike
@@ -31,10 +31,10 @@ DataLike: TypeAlias = (
     | Split
 )
 #: Thresholds by class, texts such as `fails=0.1`, or one number for the rare one of two classes.
-ThresholdsLike: TypeAlias = Mapping[Any, float | str] | Sequence[str] | str | float
+type ThresholdsLike = Mapping[Any, float | str] | Sequence[str] | str | float
 #: Labelled data on which a model is evaluated: a file or folder, one DataFrame or one for each client (`Frames`), or
 #: `DataOptions`.
-LabelledLike: TypeAlias = str | Path | Frames | DataOptions
+type LabelledLike = str | Path | Frames | DataOptions
 #: The input of a prediction. A mapping is one row or has columns, and `bytes` are a file's content. `read_parts` in
 #: `models/inputs.py` reads every form.
-RowsLike: TypeAlias = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]
+type RowsLike = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]

@@ -159,7 +159,7 @@ class PrivateStore:
     """
 
 
-def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
+def read_record[Record: Contract](store: ObjectStore, key: str, kind: type[Record]) -> Record:
     """Read and validate the JSON object under `key`.
 
     Raises:
@@ -169,7 +169,7 @@ def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
     return _parse_stored(store, store.get(key), key, kind)
 
 
-def _parse_stored(store: ObjectStore, body: bytes, key: str, kind: type[Record]) -> Record:
+def _parse_stored[Record: Contract](store: ObjectStore, body: bytes, key: str, kind: type[Record]) -> Record:
     """Parse a stored record.
 
     All steps of a simulated round read the same records, so the latest ones of a `PrivateStore` are cached.
@@ -224,7 +224,7 @@ def open_verified(store: ObjectStore, key: str, sha256: str) -> ByteSource:
     return source
 
 
-def find_record(store: ObjectStore, key: str, kind: type[Record]) -> Record | None:
+def find_record[Record: Contract](store: ObjectStore, key: str, kind: type[Record]) -> Record | None:
     """Read a record as `read_record` does; return None if there is none."""
     try:
         return read_record(store, key, kind)
@@ -246,7 +246,7 @@ def delete_noncurrent(store: ObjectStore, key: str) -> None:
     store.delete([one for one in store.versions(key) if one.key == key and not one.is_latest])
 
 
-def parse_record(body: bytes, key: str, kind: type[Record]) -> Record:
+def parse_record[Record: Contract](body: bytes, key: str, kind: type[Record]) -> Record:
     """Parse and validate the JSON document `body` that is stored under `key`.
 
     Raises:
@@ -265,13 +265,13 @@ def parse_record(body: bytes, key: str, kind: type[Record]) -> Record:
         raise DataInvalid(f"{key}: not a {kind.__name__}: {field}: {details[0]['msg']}") from error
 
 
-def read_digested(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, str]:
+def read_digested[Record: Contract](store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, str]:
     """Read a record as `read_record` does, and return it with the SHA-256 of the stored bytes."""
     body = store.get(key)
     return _parse_stored(store, body, key, kind), hashlib.sha256(body).hexdigest()
 
 
-def write_record(store: ObjectStore, key: str, record: Record) -> Record:
+def write_record[Record: Contract](store: ObjectStore, key: str, record: Record) -> Record:
     """Store `record` unless the key already has one, and return the record that is stored.
 
     Callers continue with the returned one, so that a repeated step agrees with its first attempt.

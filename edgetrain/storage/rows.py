@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
@@ -26,7 +26,6 @@ from edgetrain.storage.failures import code_of, translated
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient
 
-Row = TypeVar("Row", bound=Contract)
 #: The attribute with the row's JSON.
 BODY: Final = "body"
 #: DynamoDB deletes a row some time after this moment (seconds since 1970; the table's time to live).
@@ -54,12 +53,12 @@ class TableRows:
 
     # --- rows
 
-    def get(self, partition: str, sort: str, kind: type[Row]) -> Row | None:
+    def get[Row: Contract](self, partition: str, sort: str, kind: type[Row]) -> Row | None:
         """Return a row, or None."""
         item = self.item(partition, sort)
         return None if item is None or BODY not in item else _read(item, kind)
 
-    def get_many(self, wanted: Sequence[tuple[str, str]], kind: type[Row]) -> list[Row]:
+    def get_many[Row: Contract](self, wanted: Sequence[tuple[str, str]], kind: type[Row]) -> list[Row]:
         """Return the rows with these partitions and sort keys, in order.
 
         Keys must be unique; missing rows are left out.
@@ -71,14 +70,16 @@ class TableRows:
         by_key = {(item["PK"]["S"], item["SK"]["S"]): item for item in items if BODY in item}
         return [_read(by_key[key], kind) for key in wanted if key in by_key]
 
-    def all(self, partition: str, kind: type[Row], prefix: str = "", *, after: str = "") -> Iterator[Row]:
+    def all[Row: Contract](
+        self, partition: str, kind: type[Row], prefix: str = "", *, after: str = ""
+    ) -> Iterator[Row]:
         """Return the rows of a partition, in the order of their sort keys.
 
         With `prefix`, only those whose sort keys begin with it; or else with `after`, only those that follow it.
         """
         return (_read(item, kind) for item in self.items(partition, prefix, after=after))
 
-    def by_key(
+    def by_key[Row: Contract](
         self, partition: str, kind: type[Row], *, after: str = "", page_rows: int | None = None
     ) -> Iterator[tuple[str, Row]]:
         """Return the rows of a partition that follow `after`, with their sort keys.
@@ -89,7 +90,7 @@ class TableRows:
             (item["SK"]["S"], _read(item, kind)) for item in self.items(partition, after=after, page_rows=page_rows)
         )
 
-    def page(
+    def page[Row: Contract](
         self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
     ) -> tuple[list[Row], str | None]:
         """Read one page of the rows whose sort keys begin with `prefix`, in one request.
@@ -151,7 +152,7 @@ class TableRows:
         """
         return self.put_item({**row_item(partition, sort, row), **beside}, **condition)
 
-    def change(
+    def change[Row: Contract](
         self,
         partition: str,
         sort: str,
@@ -284,7 +285,7 @@ def row_item(partition: str, sort: str, row: Contract) -> dict[str, Any]:
     return {**row_key(partition, sort), BODY: {"S": row.model_dump_json()}}
 
 
-def _read(item: Any, kind: type[Row]) -> Row:
+def _read[Row: Contract](item: Any, kind: type[Row]) -> Row:
     return kind.model_validate_json(item[BODY]["S"])
 
 

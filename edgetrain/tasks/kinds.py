@@ -10,14 +10,12 @@ that has several.
 
 import inspect
 from collections.abc import Callable
-from typing import Any, Final, Generic, TypeVar, cast, get_args
+from typing import Any, Final, cast, get_args
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, LabelScale, TensorSpec, find_metric
 from edgetrain.contracts.metrics import ENDINGS
 from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
-
-Found = TypeVar("Found")
 
 #: The name of the default loss, which is for exclusive classes.
 CLASSES: Final = "softmax_cross_entropy"
@@ -59,7 +57,7 @@ METRICS_OF_KIND: Final[dict[Kind, tuple[str, ...]]] = {
 METRICS_OF_MEANS: Final = ("root_mean_squared_error", "r2_score", "mean_absolute_error")
 
 
-class _Following(Generic[Found]):
+class _Following[Found]:
     """A class attribute whose default depends on other attributes, unless a subclass sets it."""
 
     def __init__(self, compute: Callable[[type], Found]) -> None:
@@ -70,7 +68,7 @@ class _Following(Generic[Found]):
         return self._compute(kind)
 
 
-def following(compute: Callable[[type], Found]) -> Found:
+def following[Found](compute: Callable[[type], Found]) -> Found:
     """Return an attribute that is computed from the task's class on every access."""
     return cast(Found, _Following(compute))
 

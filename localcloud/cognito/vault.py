@@ -3,7 +3,7 @@
 import secrets
 import threading
 from collections.abc import Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 #: Seconds since 1970.
 Clock = Callable[[], float]
@@ -11,10 +11,8 @@ Clock = Callable[[], float]
 #: The random bytes in a name. The name is the secret that a client presents, such as an authorization code.
 NAME_BYTES: Final = 32
 
-T = TypeVar("T")
 
-
-class Vault(Generic[T]):
+class Vault[T]:
     """Values under unguessable names, each with an expiry time."""
 
     def __init__(self, clock: Clock, seconds: int) -> None:

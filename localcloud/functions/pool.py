@@ -11,7 +11,7 @@ thread-safe. It closes processes only after it has released its lock.
 import threading
 import time
 from collections.abc import Callable
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from localcloud.functions.interface import FunctionConfiguration
 
@@ -44,14 +44,11 @@ class Pooled(Protocol):
         ...
 
 
-Process = TypeVar("Process", bound=Pooled)
-
-
 class PoolClosed(Exception):
     """The pool is closed and accepts no more processes."""
 
 
-class Pool(Generic[Process]):
+class Pool[Process: Pooled]:
     """Busy processes, and idle ones that wait for an event, in order of last use.
 
     `idle_per_function` is the maximum number of idle processes for each function. `clock` returns monotonic time.
@@ -164,6 +161,6 @@ class Pool(Generic[Process]):
         return leaving
 
 
-def _close(processes: list[Process]) -> None:
+def _close[Process: Pooled](processes: list[Process]) -> None:
     for process in processes:
         process.close()

@@ -25,7 +25,7 @@ import threading
 import time
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from localcloud import limits
 from localcloud.json_api import Refused, invalid
@@ -46,7 +46,6 @@ from localcloud.stepfunctions.run import Run, Surroundings, Wait, run_of_row
 from localcloud.stepfunctions.tables import ExecutionRow
 from localcloud.stepfunctions.tokens import Tokens
 
-Answer = TypeVar("Answer")
 #: The journal collects changes, and writes them at most this many seconds later.
 _FLUSH_SECONDS: Final = 0.05
 #: Characters that names must not contain: white space, brackets, wildcards, special and control characters.
@@ -158,7 +157,7 @@ class Engine:
         """Return the engine's time in epoch seconds."""
         return self._around.clock()
 
-    def ask(self, question: Callable[[Queries], Answer]) -> Answer:
+    def ask[Answer](self, question: Callable[[Queries], Answer]) -> Answer:
         """Answer a query from the journal.
 
         Raises:
@@ -225,7 +224,7 @@ class Engine:
         """Return the ARN of the state machine whose execution issued a task token, or None."""
         return self._on_loop(lambda: self._around.tokens.machine_of(token))
 
-    def activities(self, question: Callable[[Activities], Answer]) -> Answer:
+    def activities[Answer](self, question: Callable[[Activities], Answer]) -> Answer:
         """Call a method of the activities in the loop's thread. Raises as that method."""
         return self._on_loop(lambda: question(self._around.activities))
 
@@ -322,7 +321,7 @@ class Engine:
 
     # --- switching threads
 
-    def _on_loop(self, ask: Callable[[], Answer]) -> Answer:
+    def _on_loop[Answer](self, ask: Callable[[], Answer]) -> Answer:
         """Call `ask` in the loop's thread, and return its result."""
 
         async def answer() -> Answer:
@@ -330,7 +329,7 @@ class Engine:
 
         return self._unless_halted(answer)
 
-    def _unless_halted(self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
+    def _unless_halted[Answer](self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
         """Run a coroutine in the loop's thread and return its result, or raise `Refused` after `halt`."""
 
         async def answer() -> Answer:
@@ -340,7 +339,7 @@ class Engine:
 
         return self._await(answer)
 
-    def _await(self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
+    def _await[Answer](self, work: Callable[[], Coroutine[Any, Any, Answer]]) -> Answer:
         """Run a coroutine in the loop's thread, also after `halt`, and block until it has a result.
 
         The loop's own thread must not call this, or any public method that does, because it would wait for itself.

@@ -12,7 +12,7 @@ ResultSelector, ResultPath and OutputPath.
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from localcloud import limits
 from localcloud.stepfunctions import definition
@@ -38,10 +38,9 @@ Outcome = tuple[Document, str | None]
 #: Runs a state. Raises StateFailed if it fails and no catcher handles the error.
 Player = Callable[[Step[Any]], Awaitable[Outcome]]
 _PLAYERS: Final[dict[type[State], Player]] = {}
-Played = TypeVar("Played", bound=Player)
 
 
-def plays(kind: type[State]) -> Callable[[Played], Played]:
+def plays[Played: Player](kind: type[State]) -> Callable[[Played], Played]:
     """Register a function that runs a kind of state."""
 
     def register(player: Played) -> Played:

@@ -9,7 +9,7 @@ the location of a field in the definition, for messages.
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from localcloud import limits
 from localcloud.stepfunctions.failures import InvalidDefinition
@@ -18,7 +18,6 @@ from localcloud.stepfunctions.paths import Path, compile_path
 from localcloud.stepfunctions.scanning import SyntaxProblem
 from localcloud.stepfunctions.templates import Template, compile_template
 
-Read = TypeVar("Read")
 # The path `$`, which selects the whole document, and is the default of most paths.
 WHOLE: Final = compile_path("$")
 # Marks a missing field, as opposed to one that is null.
@@ -170,7 +169,7 @@ class Fields:
             self.wrong(name, str(problem))
             return None
 
-    def _compiled(self, name: str, value: Any, compiled: Callable[[str], Read], wanted: str) -> Read | None:
+    def _compiled[Read](self, name: str, value: Any, compiled: Callable[[str], Read], wanted: str) -> Read | None:
         """Compile a field's text, or record a problem and return None. `wanted` describes a valid value."""
         try:
             if isinstance(value, str):

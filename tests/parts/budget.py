@@ -3,13 +3,10 @@
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Generic, TypeVar
-
-Tests = TypeVar("Tests")
 
 
 @dataclass(frozen=True)
-class Offer(Generic[Tests]):
+class Offer[Tests]:
     """Tests that run together or not at all. `shared` has the seconds of set-up that other offers may need, too."""
 
     tests: Tests
@@ -17,7 +14,7 @@ class Offer(Generic[Tests]):
     shared: Mapping[Hashable, float] = field(default_factory=dict)
 
 
-class Basket(Generic[Tests]):
+class Basket[Tests]:
     """The chosen tests and their seconds. Shared set-up is paid for once."""
 
     def __init__(self) -> None:
@@ -51,7 +48,7 @@ class Basket(Generic[Tests]):
         return left
 
 
-def take_turn(offers: Sequence[Offer[Tests]], turns: int, random: Random) -> list[Offer[Tests]]:
+def take_turn[Tests](offers: Sequence[Offer[Tests]], turns: int, random: Random) -> list[Offer[Tests]]:
     """Return offers with about one `turns`-th of the seconds.
 
     Each has a chance of exactly one in `turns`, whatever it costs.

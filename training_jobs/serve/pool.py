@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
-from typing import Final, TypeVar
+from typing import Final
 
 from edgetrain import keys, limits
 from edgetrain.errors import SelfTestFailed, TransientError
@@ -20,8 +20,6 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from training_jobs.serve.versions import Registry, Version
-
-Result = TypeVar("Result")
 
 #: An interpreter holds the mapped file and a packed copy of its weights, in float32 even if the file has fewer bits;
 #: a few layers' results at a time; and its own structures.
@@ -70,7 +68,7 @@ class PredictorPool:
         # Its threads end when the pool is no longer referenced.
         self._workers = ThreadPoolExecutor(self.size, thread_name_prefix="predictor")
 
-    def run(self, calls: Sequence[Callable[[Predictor], Result]], deadline: float) -> list[Result]:
+    def run[Result](self, calls: Sequence[Callable[[Predictor], Result]], deadline: float) -> list[Result]:
         """Return the results of the calls in order. Their errors pass unchanged.
 
         Raises:
@@ -87,7 +85,7 @@ class PredictorPool:
             for future in futures:
                 future.cancel()
 
-    def _run_call(self, call: Callable[[Predictor], Result]) -> Result:
+    def _run_call[Result](self, call: Callable[[Predictor], Result]) -> Result:
         """Run a call with a free predictor, and return the predictor to the queue."""
         predictor = self._free.get()
         try:

@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import UTC, datetime
 from itertools import groupby
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.clients.device.device import Device, Seen
@@ -37,7 +37,6 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers
 from edgetrain.notes import find_note, read_message
 
-Result = TypeVar("Result")
 #: The most instances that are answered at once.
 BATCH: Final = 256
 #: Notes that are remembered, so that each is printed once.
@@ -157,7 +156,7 @@ class Answerer:
             # last, so the running version reads it again, only for that effect.
             given.read_parts(running.predictor)
 
-    def _try_parts(
+    def _try_parts[Result](
         self, running: Running, parts: Iterable[Part], ask: Callable[[InputImage | Instances], Result]
     ) -> Iterator[tuple[InputImage | Instances, Result] | Notice | Refusal]:
         """Yield parts with their answers.

@@ -23,7 +23,7 @@ from email.utils import parsedate_to_datetime
 from functools import partial
 from importlib.util import find_spec
 from itertools import chain, repeat
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import quote, urlencode
 
 from pydantic import AliasPath, ConfigDict, Field, ValidationError
@@ -85,7 +85,6 @@ from edgetrain.federated.protocol.features import (
 )
 from edgetrain.inputs.registry import KINDS
 
-Reply = TypeVar("Reply", bound=Contract)
 JSON: Final = {"Content-Type": "application/json"}
 # The statuses of a request whose token is not accepted.
 REFUSED: Final = frozenset({401, 403})
@@ -397,7 +396,7 @@ class DeviceApi:
             UpdateReply, _require_success(self._call("POST", path, message.model_dump_json().encode(), headers))
         )
 
-    def _read(self, kind: type[Reply], reply: Answer) -> Reply:
+    def _read[Reply: Contract](self, kind: type[Reply], reply: Answer) -> Reply:
         """Parse an answer's body as the contract `kind`, or raise `ApiRefused`."""
         try:
             return kind.model_validate_json(reply.body)

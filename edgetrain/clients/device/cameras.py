@@ -43,7 +43,7 @@ MAX_PROBLEMS: Final = 100
 LEAD: Final = 2.0
 
 #: Requests a camera's URL, and yields its bytes; raises `ApiUnavailable` if none arrive for the given seconds.
-Feed = Callable[[float], Generator[bytes, None, None]]
+Feed = Callable[[float], Generator[bytes]]
 
 
 class Camera(Source):

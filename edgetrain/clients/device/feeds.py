@@ -60,7 +60,7 @@ class CameraUrl:
         #: The way of authentication that the camera has accepted last. The password is not sent before it is needed.
         self._auth: Any = None
 
-    def pieces(self, seconds: float) -> Generator[bytes, None, None]:
+    def pieces(self, seconds: float) -> Generator[bytes]:
         """Request the URL, and yield the answer's bytes as soon as they arrive.
 
         Raises:

@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from pydantic import Field, ValidationError
 
@@ -57,7 +57,6 @@ EARLIER_FILE = "privacy.json"
 PLACE_FILE = "ledger.json"
 LOCK_FILE = "privacy.lock"
 REMEDY: Final = "restore it, or remove {} and start again, to confirm what was spent"
-Stored = TypeVar("Stored", bound=Contract)
 
 
 # `keeper_sum` names the masked sum to which a mask keeper has added the noise, and is None for any other update.
@@ -327,7 +326,7 @@ def _write_place(folder: Path, place: _Place) -> None:
     replace_file(Disk(), folder / PLACE_FILE, place.model_dump_json().encode())
 
 
-def _read(file: Path, kind: type[Stored]) -> Stored | None:
+def _read[Stored: Contract](file: Path, kind: type[Stored]) -> Stored | None:
     try:
         return kind.model_validate_json(file.read_bytes())
     except FileNotFoundError:

@@ -14,7 +14,6 @@ import base64
 import hashlib
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from pydantic import ValidationError
 
@@ -24,8 +23,6 @@ from edgetrain.contracts import Contract, DeviceModel, FileEntry, Manifest, Roll
 from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.errors import ReleaseRefused, RolloutOutdated
 from edgetrain.models.inference.versions import explain_unusable, list_needed_files
-
-Document = TypeVar("Document", bound=Contract)
 
 
 @dataclass(frozen=True)
@@ -136,7 +133,7 @@ def _files(manifest: Manifest, addresses: dict[str, str]) -> tuple[tuple[FileEnt
     return tuple((entry, addresses[entry.name]) for entry in wanted)
 
 
-def _read(signed: Signed, kind: type[Document], publisher: PublicKey, what: str) -> Document:
+def _read[Document: Contract](signed: Signed, kind: type[Document], publisher: PublicKey, what: str) -> Document:
     """Return a signed document after checking its signature. `what` names it in an error."""
     body = signed.body.encode()
     try:

@@ -13,7 +13,7 @@ import hashlib
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 from pydantic import ValidationError
@@ -35,7 +35,6 @@ RECORD_FILE: Final = "choice.json"
 IN_USE_FILE: Final = "in_use"
 #: What a model raises if it cannot be loaded or cannot answer.
 FAILURES: Final = (EdgetrainError, OSError, RuntimeError, ValueError, MemoryError)
-Result = TypeVar("Result")
 
 
 class PersonalRecord(Contract):
@@ -84,7 +83,7 @@ class PersonalStore:
 
     # --- answering
 
-    def answer(self, release: str, ask: Callable[[Predictor], Result]) -> Result | None:
+    def answer[Result](self, release: str, ask: Callable[[Predictor], Result]) -> Result | None:
         """Return what `ask` gets from a release's personal model. None means that the shared model's answer counts.
 
         A failure is only told to the owner, so that it cannot show in the device's health.

@@ -27,7 +27,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
@@ -102,7 +102,6 @@ PLAIN_TALLY: Final = (
     "this run's counts about the model's answers are not masked, so its operator reads those of this device: "
     "--no-metrics sends none"
 )
-Result = TypeVar("Result")
 
 
 @dataclass
@@ -535,7 +534,7 @@ class Trainer:
         finally:
             done.sent += self._api.transfers.uploaded_bytes - before
 
-    def _retry_until(self, until: float, ask: Callable[[], Result]) -> Result:
+    def _retry_until[Result](self, until: float, ask: Callable[[], Result]) -> Result:
         """Return the result of `ask`; retry while the network is down, and one last time at the end."""
         pauses = Pauses(RETRY_SECONDS, MAX_PAUSE)
         while True:

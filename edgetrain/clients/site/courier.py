@@ -29,7 +29,6 @@ import secrets
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
@@ -76,8 +75,6 @@ from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import find_reason_to_decline
 from edgetrain.storage.base import ObjectStore
-
-Result = TypeVar("Result")
 
 
 class Courier:
@@ -380,7 +377,7 @@ class Courier:
             policy, lambda declaration: self._call(policy, lambda api: api.site_declare(declaration)), again=again
         )
 
-    def _call(self, policy: SitePolicy, call: Callable[[DeviceApi], Result]) -> Result:
+    def _call[Result](self, policy: SitePolicy, call: Callable[[DeviceApi], Result]) -> Result:
         """Make a request to the API as this site.
 
         If the API rejects the cached key, the key is read again, because the site may have left and rejoined since.

@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from difflib import get_close_matches
 from pathlib import Path
-from typing import Any, Final, TypeVar, cast, get_args
+from typing import Any, Final, cast, get_args
 
 from pydantic import ValidationError
 
@@ -62,7 +62,6 @@ FORMS: Final = {
     "^[0-9a-f]{64}$": "a hash of 64 hex digits",
     PEER_KEY_PATTERN: "the 44 characters that `site key` prints at that site",
 }
-Document = TypeVar("Document", bound=Contract)
 
 
 def read_policy(file: Path) -> SitePolicy:
@@ -287,7 +286,7 @@ def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
             _check_numbers(SiteData, value, f"{prefix}read.")
 
 
-def _validated(kind: type[Document], settings: Any, where: str) -> Document:
+def _validated[Document: Contract](kind: type[Document], settings: Any, where: str) -> Document:
     """Return the settings as a `kind`, or raise `SiteInvalid` about one fault. `where` begins the message."""
     try:
         return kind.model_validate(settings)

@@ -182,7 +182,7 @@ def _find_together(files: Files, share: float) -> FileSources:
                 is_long[rows] = False
             else:
                 is_later[order], stretches[order] = _cut_frames(files, order, photographs[order], share)
-    keys = _name_groups(groups, files.contents, [*map(Naming, originals, series, is_frame)])
+    keys = _name_groups(groups, files.contents, [*map(Naming, originals, series, is_frame, strict=True)])
     is_linked = np.isin(groups, groups[groups != copies]) | is_long
     return FileSources(np.where(is_long, stretches, keys), is_linked, is_long, is_later)
 

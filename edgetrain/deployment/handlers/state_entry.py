@@ -17,7 +17,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import boto3
 from botocore.exceptions import ClientError
@@ -55,8 +55,6 @@ from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.failures import is_about_key, message_of
 from edgetrain.storage.rows import TableRows
 from edgetrain.storage.s3 import S3ObjectStore
-
-Request = TypeVar("Request", bound=Contract)
 
 #: The environment variables with the names of the three buckets and the state table, in the order that `_stores`
 #: expects.
@@ -205,7 +203,9 @@ def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
     )
 
 
-def serve_state(request: type[Request], step: Callable[[Request], Contract | Mapping[str, Any]]) -> Handler:
+def serve_state[Request: Contract](
+    request: type[Request], step: Callable[[Request], Contract | Mapping[str, Any]]
+) -> Handler:
     """Wrap a step in a Lambda handler: parse the event as a `request`, call `step`, and return its reply as JSON.
 
     The handler logs the reply, and publishes the step's metrics even after an error.

@@ -12,7 +12,7 @@ import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import numpy as np
 
@@ -22,8 +22,6 @@ from edgetrain.federated.strategies.base import RATE, State, Sums
 from edgetrain.federated.strategies.client import ClientSide, Float32
 from edgetrain.federated.strategies.fedavg import FedAvg
 from edgetrain.federated.strategies.rule import Float64, Int64, Rule
-
-Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
@@ -172,7 +170,7 @@ class CheckedRule(Rule):
         return result.astype(np.float64)
 
 
-def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) -> Result:
+def call_user_code[Result](file: str, function: Callable[..., Result], *arguments: Any) -> Result:
     """Call a user's function, and convert its errors to `StrategyInvalid` with the line in `file`.
 
     Other Edgetrain errors pass through.

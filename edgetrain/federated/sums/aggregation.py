@@ -21,7 +21,7 @@ from collections.abc import Callable, Collection, Generator, Iterable, Iterator,
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
-from typing import Final, Literal, Protocol, TypeVar
+from typing import Final, Literal, Protocol
 
 import numpy as np
 
@@ -96,8 +96,6 @@ class TileSum:
     norms: tuple[float, ...] = ()
 
 
-#: A valid update that was opened for reading.
-Opened = TypeVar("Opened")
 #: A further check of an update's header. Raises `UpdateRefused`.
 Admission = Callable[[Header, Update], None]
 
@@ -297,7 +295,7 @@ def _admit_updates(
     return open_updates(updates, rules.number_format, admit, at_once)
 
 
-def open_updates(
+def open_updates[Opened](
     updates: Sequence[Update], number_format: NumberFormat, look: Callable[[Update], Opened], at_once: int
 ) -> tuple[list[Opened], list[UpdateRefused]]:
     """Open each update with `look`, which raises `UpdateRefused` for an invalid header.

@@ -10,11 +10,9 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from edgetrain.common.spool import Spool
-
-Result = TypeVar("Result")
 
 
 @dataclass
@@ -40,7 +38,7 @@ def keep_parsed_files() -> Iterator[None]:
         _PARSED.reset(token)
 
 
-def recall(path: Path, question: Hashable, parse: Callable[[Spool], Result]) -> Result:
+def recall[Result](path: Path, question: Hashable, parse: Callable[[Spool], Result]) -> Result:
     """Return the result of `parse`, or the remembered one if the file and the question are the same.
 
     A remembered result is not copied, so all callers get the same object. Errors are not remembered.

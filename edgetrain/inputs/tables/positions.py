@@ -5,12 +5,9 @@ A task that was generated from arrays then reads arrays as tables, with NaN for 
 
 import re
 from collections.abc import Iterable
-from typing import TypeVar
-
-Value = TypeVar("Value")
 
 
-def name_by_position(values: Iterable[Value]) -> dict[str, Value]:
+def name_by_position[Value](values: Iterable[Value]) -> dict[str, Value]:
     """Return an array's columns, or a row's cells, by name."""
     return {f"x[{at}]": value for at, value in enumerate(values)}
 

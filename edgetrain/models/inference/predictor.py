@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 from pydantic import ValidationError
@@ -47,7 +47,6 @@ from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 from edgetrain.models.runtime.row_batches import RowBatches
 from edgetrain.notes import describe_fault
 
-Spec = TypeVar("Spec", bound=Contract)
 #: If an input has a number above this, an answer that is not finite is blamed on the input, not on the model.
 MAX_PLAUSIBLE_INPUT: Final = 1e15
 
@@ -309,7 +308,7 @@ def open_encoder(interface: ModelInterface, form: Form | None = None) -> InputEn
     return encoder(interface, form)
 
 
-def _read_spec(file: Path, kind: type[Spec]) -> Spec:
+def _read_spec[Spec: Contract](file: Path, kind: type[Spec]) -> Spec:
     """Read a model's description from a JSON file, or raise `ProgramInvalid` if it is unreadable or invalid."""
     try:
         return kind.model_validate_json(file.read_bytes())

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -24,7 +24,6 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.memory import usable_memory, used_memory
 from edgetrain.models.runtime.frozen_model import known_causes
 
-Result = TypeVar("Result")
 #: Shorter calls gain less from a thread than it takes to start one.
 SHORT_SECONDS: Final = 0.001
 #: A signature runs in one thread until it has taken this long, because its first calls say little about the others.
@@ -91,7 +90,7 @@ class Interpreters:
                 signature, [partial(_call, self[i], signature, inputs) for i, inputs in enumerate(group)]
             )
 
-    def run(self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
+    def run[Result](self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
         """Run calls of one signature at once, and return their results in order.
 
         The caller has to give each call a different interpreter. Raises as `map` does.
@@ -105,7 +104,7 @@ class Interpreters:
                 others = [pool.submit(call) for call in calls[1:]]
                 return [self._measured(self._calls[signature], calls[0]), *(other.result() for other in others)]
 
-    def _measured(self, calls: _Calls, call: Callable[[], Result]) -> Result:
+    def _measured[Result](self, calls: _Calls, call: Callable[[], Result]) -> Result:
         """Run a call, and record its time. The first call's memory also shows how many interpreters would fit."""
         before = 0 if calls.fitting else used_memory()
         began = time.thread_time()

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from numbers import Integral
 from pathlib import Path
-from typing import Any, NamedTuple, Self, TypeAlias
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -127,7 +127,7 @@ class OwnData:
 
 
 #: A client's inputs: an array with a row for each example, or a trainer's own object.
-Inputs: TypeAlias = npt.NDArray[Any] | OwnData
+type Inputs = npt.NDArray[Any] | OwnData
 
 
 def after_round(x: Inputs, number: int) -> Inputs:

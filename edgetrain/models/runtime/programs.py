@@ -13,7 +13,7 @@ runs a site or a device.
 import time
 from collections.abc import Callable, Generator, Mapping
 from pathlib import Path
-from typing import Protocol, TypeAlias, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 import numpy as np
 
@@ -75,7 +75,7 @@ class SelfTrainingProgram(Protocol):
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
-    ) -> Generator[tuple[Array, Array], None, None]:
+    ) -> Generator[tuple[Array, Array]]:
         """Yield logits or numbers [rows, labels] with their labels, in pieces, if `spec.predicts`.
 
         The caller closes the generator.
@@ -83,10 +83,10 @@ class SelfTrainingProgram(Protocol):
         ...
 
 
-Program: TypeAlias = TrainingProgram | SelfTrainingProgram
+type Program = TrainingProgram | SelfTrainingProgram
 #: A function that loads a program from the bytes of its file and its `task.json`. The `Delivery` provides any further
 #: files that a trainer names.
-Load: TypeAlias = Callable[[bytes, TaskSpec, Delivery], Program]
+type Load = Callable[[bytes, TaskSpec, Delivery], Program]
 
 
 def apply_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:

@@ -73,7 +73,7 @@ def plan_inputs(
     # the place of the inputs, so that `match` no longer applies.
     if old.features or new.features:
         if fronts is not None:
-            old_scaling, new_scaling = map(measure_normalization, (old, new), fronts)
+            old_scaling, new_scaling = map(measure_normalization, (old, new), fronts, strict=True)
             if old_scaling is not None and new_scaling is not None:
                 return _plan_first_layer(old, new, match, (old_scaling, new_scaling), shapes)
         if match is not None and not match.keeps_places:
@@ -94,7 +94,7 @@ def _plan_first_layer(
     if match is None and old.seen.shape != new.seen.shape:
         return None
     # For each model, the steps that first compute with the inputs, each with its scaling. Without a plan, none.
-    before, after = map(trace_inputs, (old, new), starts)
+    before, after = map(trace_inputs, (old, new), starts, strict=True)
     if not before or not after:
         _check_column_scales(match)
         if not _keeps_scales(match, *starts):

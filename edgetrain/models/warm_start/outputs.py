@@ -65,7 +65,7 @@ def plan_outputs(
         traced = trace_outputs(old), trace_outputs(new)
         steps = [one[0] for one in traced]
         scalings = [one[1:] for one in traced]
-        is_rescaled = not all(map(np.array_equal, *scalings))
+        is_rescaled = not all(map(np.array_equal, *scalings, strict=True))
         is_same &= not is_rescaled
         # The plan identifies the last layer only if it is linear in both models, and its scaling can be undone.
         if all(

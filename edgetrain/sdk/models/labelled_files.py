@@ -157,7 +157,14 @@ def _read_parts(
     names, counts = zip(*(source.origins.get(chosen) or [(part.client, len(part.y)) for part in read]), strict=True)
     is_new = trained.select_new(read)
     clients = np.repeat(np.array(names, object), counts)[is_new].tolist() if len({*names}) > 1 else []
-    read = [*map(select_examples, read, np.split(is_new, np.cumsum([len(part.y) for part in read[:-1]], dtype=int)))]
+    read = [
+        *map(
+            select_examples,
+            read,
+            np.split(is_new, np.cumsum([len(part.y) for part in read[:-1]], dtype=int)),
+            strict=True,
+        )
+    ]
     notes = [*source.notes]
     if unused:
         notes.append(_name_unused(unused))

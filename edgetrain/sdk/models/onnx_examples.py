@@ -34,7 +34,7 @@ from edgetrain.models.runtime.trainers.program import TrainerProgram
 #: `x`, and the arrays of `y` by name.
 Examples = tuple[Inputs, Mapping[str, Array]]
 #: For each example, a request's input and its label, both as a batch of one.
-Requests = Generator[tuple[encoders.Inputs, Array], None, None]
+Requests = Generator[tuple[encoders.Inputs, Array]]
 #: More examples than this would hardly sharpen a comparison.
 ENOUGH_EXAMPLES: Final = 2000
 

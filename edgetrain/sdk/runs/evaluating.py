@@ -91,7 +91,7 @@ def evaluate_versions(
             check_evaluation(session.federation, second_input := _make_input(session, manifests[1], where))
             if not parse_input(second_input).devices:
                 places = [{**where, "compared_with": other.version} for other in reversed(manifests)]
-        first, *others = map(partial(_evaluate_in_run, session), manifests, places)
+        first, *others = map(partial(_evaluate_in_run, session), manifests, places, strict=True)
         return join_evaluations(first, next(iter(others), None))
     # Only measuring on this machine needs this module, so a measurement by a run does not import it.
     from edgetrain.sdk.models.trained_examples import TrainedExamples

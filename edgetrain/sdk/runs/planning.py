@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from botocore.exceptions import ClientError
 
@@ -34,8 +34,6 @@ from edgetrain.server.validation.plan import check_plan
 from edgetrain.server.validation.run import check_run
 from edgetrain.server.validation.site_needs import lacks_masks
 from edgetrain.storage.base import find_record
-
-Checked = TypeVar("Checked")
 
 
 def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
@@ -59,7 +57,7 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     return estimate(federation, platform, planned)
 
 
-def check_as_caller(
+def check_as_caller[Checked](
     check: Callable[[StoredContext, Any], Checked], context: StoredContext, run_input: Mapping[str, Any]
 ) -> Checked:
     """Return the result of a `check` of a run's input, made with the caller's permissions.

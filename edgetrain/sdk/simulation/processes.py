@@ -12,13 +12,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from itertools import repeat
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from edgetrain.common.cores import limited_to
 from edgetrain.errors import WorkerKilled
 
-Job = TypeVar("Job")
-Result = TypeVar("Result")
 #: Seconds between a worker's checks that the simulation's process still runs.
 WATCH_SECONDS: Final = 1.0
 
@@ -38,7 +36,7 @@ class Processes:
         #: The number of processes in the current pool.
         self._started = 0
 
-    def map(self, function: Callable[[Job], Result], jobs: Sequence[Job]) -> Iterator[Result]:
+    def map[Job, Result](self, function: Callable[[Job], Result], jobs: Sequence[Job]) -> Iterator[Result]:
         """Yield the results of the jobs in their order. Each job is limited to its share of the cores.
 
         Raises:
@@ -78,7 +76,7 @@ def shares(cores: int, processes: int, jobs: int) -> list[int]:
     return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
 
 
-def _within(cores: int, function: Callable[[Job], Result], job: Job) -> Result:
+def _within[Job, Result](cores: int, function: Callable[[Job], Result], job: Job) -> Result:
     """Run a job in a worker, on its share of the cores."""
     with limited_to(cores):
         return function(job)

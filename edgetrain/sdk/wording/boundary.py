@@ -15,7 +15,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, is_dataclass, replace
 from functools import wraps
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from pydantic import BaseModel
 
@@ -33,10 +33,9 @@ SENTENCES: Final = frozenset(
 RECORD: Final = "record"
 #: The attribute that `word_for_python` sets on the functions and classes that it has decorated.
 MARK: Final = "_words_for_python"
-Public = TypeVar("Public", bound=Callable[..., Any])
 
 
-def word_for_python(role: Role = "operator") -> Callable[[Public], Public]:
+def word_for_python[Public: Callable[..., Any]](role: Role = "operator") -> Callable[[Public], Public]:
     """Return a decorator for a public function, or for a class with all its public methods.
 
     `role` says whose program calls it: that of an operator, a site's owner or a device's owner. A command in a message

@@ -6,12 +6,8 @@ a shorter limit when they are imported.
 
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, TimeoutError
-from typing import ParamSpec, TypeVar
 
 from edgetrain.errors import ServiceBusy
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 
 class Deadline:
@@ -27,7 +23,7 @@ class Deadline:
         self._seconds = seconds
         self._threads = ThreadPoolExecutor(self.THREADS, thread_name_prefix="request")
 
-    def call(
+    def call[**Arguments, Result](
         self, function: Callable[Arguments, Result], *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> Result:
         """Call `function` with these arguments in another thread, and return its result or raise its error.

@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cache
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, get_args
 from urllib.parse import parse_qsl
 
 from pydantic import ValidationError
@@ -25,9 +25,6 @@ from edgetrain import limits
 from edgetrain.common.text.content_types import find_charset
 from edgetrain.contracts import Contract
 from edgetrain.errors import RequestRefused
-
-Item = TypeVar("Item")
-Message = TypeVar("Message", bound=Contract)
 
 #: More parameters than any route has; the parser counts them before it splits the query.
 MAX_PARAMETERS: Final = 20
@@ -123,7 +120,7 @@ def parameters(request: Request, *known: str) -> dict[str, str]:
     return values
 
 
-def read_query(request: Request, kind: type[Message]) -> Message:
+def read_query[Message: Contract](request: Request, kind: type[Message]) -> Message:
     """Parse the query's parameters as a contract (`edgetrain.server.api.queries`).
 
     Raises:
@@ -144,7 +141,7 @@ def refuse_next(last: str) -> RequestRefused:
     return _wrong(f"next is {shown(last)}: expected the value of next from a previous page")
 
 
-def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[list[Item], str | None]:
+def page_after[Item](items: Mapping[str, Item], last: str | None, size: int) -> tuple[list[Item], str | None]:
     """Return the page of items that follows the id `last`, and the value of `next` for the page after it.
 
     `items` has all items by id, in the list's order, and a page has at most `size` of them. `last` is None for the
@@ -200,7 +197,7 @@ def _described(name: str, schema: Mapping[str, Any]) -> str:
     return "the value of next from a previous page" if name == "next" else "a name of letters, digits, - and _"
 
 
-def read_body(request: Request, kind: type[Message], most: int = limits.MESSAGE_BYTES) -> Message:
+def read_body[Message: Contract](request: Request, kind: type[Message], most: int = limits.MESSAGE_BYTES) -> Message:
     """Parse the request's JSON body as a contract.
 
     Raises:

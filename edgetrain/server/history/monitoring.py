@@ -8,15 +8,12 @@ and for an evaluation `tested_by`, which says who holds the test examples. The s
 """
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from edgetrain import keys, limits
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.drift import EMPTY_REFERENCE, DriftPoint, EvaluationPoint, Monitoring
 from edgetrain.federated.fleet.drift import measure_change
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
-
-Point = TypeVar("Point", bound=DriftPoint | EvaluationPoint)
 
 
 def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
@@ -47,7 +44,7 @@ def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
     )
 
 
-def _thin_points(
+def _thin_points[Point: DriftPoint | EvaluationPoint](
     points: Sequence[Point], name_line: Callable[[Point], str], rank: Callable[[Point], float]
 ) -> tuple[Point, ...]:
     """Return all points, or if they are too many for a chart, each line's latest one and its worst of each day.

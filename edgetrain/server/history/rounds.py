@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -31,7 +31,6 @@ from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 
-Found = TypeVar("Found")
 #: Rounds whose records are read concurrently: they are small objects, so most of the time is waiting.
 ROUNDS_AT_ONCE: Final = 16
 #: Rounds in progress whose clients are cached: the record of a round with 10,000 clients has a few megabytes.
@@ -241,7 +240,7 @@ class RunHistory:
         )
 
 
-def read_rounds(rounds: int, read: Callable[[int], Found | None]) -> Iterator[Found]:
+def read_rounds[Found](rounds: int, read: Callable[[int], Found | None]) -> Iterator[Found]:
     """Yield `read(1)`, `read(2)` and so on up to `read(rounds)`, and stop at the first None.
 
     The rounds are read concurrently in batches, so that few are in memory and few are read in vain.

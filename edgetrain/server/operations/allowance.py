@@ -9,12 +9,10 @@ import random
 import time
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from edgetrain import limits
 from edgetrain.contracts.drift import WatchRow
-
-Piece = TypeVar("Piece")
 
 
 class Allowance(NamedTuple):
@@ -26,7 +24,7 @@ class Allowance(NamedTuple):
     processor_seconds: float
     seconds: float
 
-    def take(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
+    def take[Piece](self, pieces: Iterable[Piece]) -> Iterator[Piece]:
         """Yield pieces of work until either time is used up, and at least one."""
         processor_end = time.process_time() + self.processor_seconds
         end = time.monotonic() + self.seconds
@@ -35,7 +33,7 @@ class Allowance(NamedTuple):
             if time.process_time() >= processor_end or time.monotonic() >= end:
                 return
 
-    def take_shuffled(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
+    def take_shuffled[Piece](self, pieces: Iterable[Piece]) -> Iterator[Piece]:
         """Yield as `take` does, but in a random order.
 
         In a fixed order, a piece that fails slowly in each tick could keep the later ones waiting for ever.

@@ -14,13 +14,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from math import ceil, floor, isfinite, log10
-from typing import Final, TypeVar
+from typing import Final
 
 from edgetrain.common.text.figures import MAX_PLAIN, MIN_PLAIN, counted, plain
 from edgetrain.server.reports.markup import Markup, element, joined
 
 Point = tuple[float, float]
-Item = TypeVar("Item")
 WIDTH = 340
 HEIGHT = 220
 #: The margins around the grid. Those at the sides are minimums, and grow with the numbers on the axes.
@@ -206,7 +205,7 @@ def measure_margin(labels: Mapping[float, str]) -> int:
     return max(LEFT, GAP + ceil(DIGIT_WIDTH * digits))
 
 
-def thinned(items: Sequence[Item], most: int = MAX_POINTS) -> list[Item]:
+def thinned[Item](items: Sequence[Item], most: int = MAX_POINTS) -> list[Item]:
     """Return every n-th item, and the last. n is the smallest number that leaves at most `most` items plus that one."""
     every = max(1, -(-len(items) // most))
     kept = list(items[::every])

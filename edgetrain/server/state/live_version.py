@@ -8,7 +8,7 @@ To *promote* a version makes the task's endpoint answer with it, and to *roll it
 """
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, Manifest, RunInput, ServedPointer, TaskSpec, TrainingInput
@@ -18,8 +18,6 @@ from edgetrain.errors import ModelNotFound
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.validation.new_tests import explain_known_tests
 from edgetrain.storage.base import ObjectStore, find_record, read_record
-
-Input = TypeVar("Input", RunInput, TrainingInput)
 
 
 def read_served_pointer(models: ObjectStore, task: str) -> ServedPointer | None:
@@ -61,7 +59,9 @@ def require_live_version(models: ObjectStore, devices: DeviceStore | None, task:
     return version
 
 
-def resolve_base_version(models: ObjectStore, devices: DeviceStore | None, given: Input) -> Input:
+def resolve_base_version[Input: (RunInput, TrainingInput)](
+    models: ObjectStore, devices: DeviceStore | None, given: Input
+) -> Input:
     """Return the input with a number in place of the `base_version` `live`.
 
     Raises `ModelNotFound` if no version is live.

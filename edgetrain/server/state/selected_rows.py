@@ -1,14 +1,10 @@
 """Read the test set of an index that `DataIndex.without_tests` has restricted, and name its rows as they are stored."""
 
-from typing import TypeVar
-
 from edgetrain.contracts import FileEntry
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.central import ScoredModel
 from edgetrain.contracts.datasets import SelectedRows
 from edgetrain.contracts.results import RunQuality
-
-Results = TypeVar("Results", RunQuality, ScoredModel)
 
 
 def keep_selected(examples: bytes, file: FileEntry) -> bytes:
@@ -21,7 +17,7 @@ def keep_selected(examples: bytes, file: FileEntry) -> bytes:
     return weights.encode({name: array[[*file.rows]] for name, array in weights.decode_as_views(examples).items()})
 
 
-def renumber_worst(results: Results, test: FileEntry) -> Results:
+def renumber_worst[Results: (RunQuality, ScoredModel)](results: Results, test: FileEntry) -> Results:
     """Return results whose worst examples have their rows in the stored test set, from which reports read them."""
     if not isinstance(test, SelectedRows) or results.images_of != "test":
         return results

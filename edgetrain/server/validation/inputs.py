@@ -215,7 +215,7 @@ def _check_robust_rule(run_input: RunInput) -> None:
             )
 
 
-def parse_as(kind: type[Input], given: Any, *, stored: bool = False) -> Input:
+def parse_as[Input: Contract](kind: type[Input], given: Any, *, stored: bool = False) -> Input:
     """Parse an execution's input as the contract `kind`. With `stored`, the rules for new inputs are not applied.
 
     Raises:

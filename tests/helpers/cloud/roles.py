@@ -5,7 +5,7 @@ import random
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import pytest
 
@@ -13,7 +13,6 @@ from edgetrain.sdk.cloud.connection import Connection
 from localcloud.iam.authoriser import Observed
 from tests.helpers.templates.reading import listed
 
-Taken = TypeVar("Taken")
 #: Actions of AWS services under the role, not of this project's code (docs/reference/grants.md).
 BY_SERVICES: Final = (
     *("xray:", "logs:", "events:", "states:DescribeExecution", "states:StopExecution"),
@@ -115,7 +114,7 @@ def is_by_a_service(statement: Statement) -> bool:
     return all(action.startswith(BY_SERVICES) for action in statement.actions)
 
 
-def chosen(needed_ones: Sequence[Taken], most: int, config: pytest.Config) -> Sequence[Taken]:
+def chosen[Taken](needed_ones: Sequence[Taken], most: int, config: pytest.Config) -> Sequence[Taken]:
     """Return the statements to remove: all with `--all-grants`, else `most` random ones, selected by `--grant-seed`."""
     if config.getoption("all_grants"):
         return needed_ones

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, NamedTuple
+from typing import Any, NamedTuple
 
 from edgetrain.storage.executions import Execution
 from tests.helpers.faults.cloud import FaultyCloud
@@ -47,7 +47,7 @@ class Verdict(NamedTuple):
     explanation: str = ""
 
 
-class Player(Generic[Left]):
+class Player[Left]:
     """Runs cases in one cloud, at most `at_once` concurrently."""
 
     def __init__(self, cloud: FaultyCloud, playing: Playing[Left], at_once: int) -> None:

@@ -5,7 +5,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 from edgetrain import errors
 from edgetrain.storage.executions import Execution, Executions
@@ -24,7 +24,7 @@ class Broken(Exception):
     """A run or training violated a requirement."""
 
 
-class Playing(ABC, Generic[Left]):
+class Playing[Left](ABC):
     """Starts executions of a state machine, and reads their results.
 
     `name` is that of the execution, `play_id` that of the run or training.

@@ -51,7 +51,7 @@ def trained_alike(model, x, y, theirs=None, weights=None, keras_weights=None, **
     """
     before = model.get_weights()
     built = building.build_program(task_of_model(model, "mine", x.shape[1:], **settings))
-    assert all(map(np.array_equal, before, model.get_weights()))
+    assert all(map(np.array_equal, before, model.get_weights(), strict=True))
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
     own = {"epochs": 1, "batch_size": BATCH, "shuffle": False}
     labels = {"y": y} | ({} if weights is None else {"sample_weight": weights})

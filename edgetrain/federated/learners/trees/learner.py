@@ -30,7 +30,7 @@ threshold. Further terms:
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import numpy as np
 
@@ -75,7 +75,6 @@ LAYOUT: Final = {
     "grid": ("float32", "XG"),
     "candidates": ("float32", "FC"),
 }
-Part = TypeVar("Part")
 
 
 class TreesLearner(StandaloneLearner):
@@ -164,7 +163,7 @@ class TreesLearner(StandaloneLearner):
         """Return the plan of a model with this `forest`, after checking its tensors (`Plan.read`)."""
         return self._read_once(model, (Plan, room), lambda: Plan.read(model, forest, len(self.features), room))
 
-    def _read_once(self, model: Model, key: object, read: Callable[[], Part]) -> Part:
+    def _read_once[Part](self, model: Model, key: object, read: Callable[[], Part]) -> Part:
         """Return the part of a model that `read` gives and `key` names.
 
         All clients of a round have the same model, so its parts are cached for as long as the tensors are the same

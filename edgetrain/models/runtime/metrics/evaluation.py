@@ -166,7 +166,7 @@ def evaluated(
 
 def predicted(
     program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
-) -> Generator[Tested, None, None]:
+) -> Generator[Tested]:
     """Yield the answers of a trainer's `predict`, if it has one, in pieces.
 
     Each piece has the default loss of its kind of task, or NaN if that cannot be computed here. With `for_loss`, the

@@ -105,7 +105,7 @@ class TrainerProgram:
         with self._module(DataFileInvalid) as module, blamed(what, module.read, self._files, DataFileInvalid):
             return describe(module.read, readings)
 
-    def read_pairs(self, data: OwnData) -> Generator[tuple[Array, Array], None, None]:
+    def read_pairs(self, data: OwnData) -> Generator[tuple[Array, Array]]:
         """Yield copies of each item's input and label.
 
         Only the measuring of an export looks into items. The caller closes the generator.
@@ -242,7 +242,7 @@ class TrainerProgram:
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
-    ) -> Generator[tuple[Array, Array], None, None]:
+    ) -> Generator[tuple[Array, Array]]:
         """Call the user's `predict`, and yield its answers with their labels, as `answers.py` converts them.
 
         Raises:

@@ -5,7 +5,6 @@ The results do not record which client an example came from, so all of their exa
 """
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from edgetrain import keys
 from edgetrain.contracts import Contract, ScoredModel
@@ -15,8 +14,6 @@ from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.models.inference.outliers import renew_ranges
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.storage.base import ObjectStore, delete_noncurrent, find_record, write_record
-
-Record = TypeVar("Record", bound=Contract)
 
 
 def erase_run_results(runs: ObjectStore, run_id: str) -> None:
@@ -53,7 +50,9 @@ def delete_prefix(store: ObjectStore, prefix: str) -> int:
     return len({version.key for version in versions})
 
 
-def _rewrite_record(runs: ObjectStore, key: str, kind: type[Record], clean: Callable[[Record], Record]) -> None:
+def _rewrite_record[Record: Contract](
+    runs: ObjectStore, key: str, kind: type[Record], clean: Callable[[Record], Record]
+) -> None:
     """Replace a write-once record by the result of `clean`.
 
     The record has to be deleted before it can be written again. So the cleaned one is first stored under another key,

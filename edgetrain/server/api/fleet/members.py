@@ -114,7 +114,7 @@ class Fleet:
                     check_ins[check_in.client][task] = check_in
             reports = list(pool.map(self.devices.reports, ids))
         describe = partial(_device, self._make_assessor(chain.from_iterable(reports)))
-        return tuple(map(describe, rows, reports, check_ins.values()))
+        return tuple(map(describe, rows, reports, check_ins.values(), strict=True))
 
     def find_unhealthy(
         self, limit: int, after: str | None, *, with_missing: bool

@@ -11,7 +11,7 @@ manifest does not list them.
 import time
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 from pydantic import ValidationError
 
@@ -31,7 +31,6 @@ from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.deleted_versions import refuse_deleted_version, select_manifests
 from edgetrain.server.state.lapses import apply_lapse
 
-Record = TypeVar("Record", bound=Contract)
 #: Number of cached manifests in a warm function; each has a few kilobytes.
 REMEMBERED: Final = 512
 #: Files are cached only this long, because erasing a client may change a manifest.
@@ -256,7 +255,7 @@ def _no_task(task: str) -> RequestRefused:
     return RequestRefused(f"task {shown(task)} has no published version", code="task_not_found")
 
 
-def _record(kind: type[Record], body: bytes, what: str) -> Record:
+def _record[Record: Contract](kind: type[Record], body: bytes, what: str) -> Record:
     try:
         return kind.model_validate_json(body)
     except ValidationError as error:

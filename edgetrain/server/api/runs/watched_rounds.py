@@ -23,7 +23,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
@@ -59,9 +59,6 @@ from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.run_history import RunState
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record
-
-Key = TypeVar("Key", bound=Hashable)
-Value = TypeVar("Value")
 
 #: Cache sizes of a warm function: finished rounds, and states of rounds in progress.
 FINISHED: Final = 4_096
@@ -204,7 +201,7 @@ class WatchedRounds:
         # `CAUSED_BY_DATA` has the refusals that a client's examples can cause. Only functions are not *remote*.
         return any(refusal.error in CAUSED_BY_DATA and not is_remote(refusal.kind) for refusal in refused)
 
-    def _in_time(
+    def _in_time[Key: Hashable, Value](
         self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
     ) -> dict[Key, Value]:
         """Read the `wanted` values that the cache `known` lacks until time runs out, and return those that it has."""

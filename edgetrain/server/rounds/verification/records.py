@@ -12,7 +12,7 @@ content does not follow from the others).
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -33,8 +33,6 @@ from edgetrain.federated.masking.formats import choose_round_format
 from edgetrain.server.rounds.close_round import build_update_entry
 from edgetrain.server.rounds.verification.findings import Findings
 from edgetrain.storage.base import ObjectStore, parse_record
-
-Record = TypeVar("Record", bound=Contract)
 
 
 @dataclass(frozen=True)
@@ -70,7 +68,7 @@ class RecordChecker:
         # Whether any record so far has named the checksum of another.
         self._chained = False
 
-    def read(self, key: str, kind: type[Record]) -> tuple[Record | None, str | None]:
+    def read[Record: Contract](self, key: str, kind: type[Record]) -> tuple[Record | None, str | None]:
         """Return the record and its SHA-256.
 
         A missing or unreadable record is a finding, and is returned as None. An unreadable one still has its SHA-256.

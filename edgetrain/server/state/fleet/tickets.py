@@ -20,7 +20,7 @@ import random
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from botocore.exceptions import ClientError
 
@@ -36,7 +36,6 @@ from edgetrain.storage.rows import ABSENT, BODY, CHANGES, EXPIRES, TableRows, ro
 if TYPE_CHECKING:
     from mypy_boto3_dynamodb import DynamoDBClient
 
-Result = TypeVar("Result")
 #: Attributes next to a round in its row: its place, the tickets given out, and the updates that count. `closed` exists
 #: once the round takes no more updates, whatever its numbers are.
 ROUND = "round"
@@ -449,7 +448,7 @@ class DynamoTickets:
             raise
         return True
 
-    def _despite_conflicts(self, write: Callable[[], Result]) -> Result:
+    def _despite_conflicts[Result](self, write: Callable[[], Result]) -> Result:
         """Write to a round's or a ticket's row, and retry with jitter while the transaction of `count` holds it."""
         # There are `CHANGES` attempts in all. The last one follows the loop, and its error is passed on.
         for attempt in range(1, CHANGES):

@@ -141,7 +141,7 @@ class _Loop:
                 value + self._zero if self._may_be_a_state(state) else value
                 for state, value in zip(step.new_states, new, strict=True)
             ]
-            return [*new, *map(tf.add, sums, step_terms)], rows
+            return [*new, *map(tf.add, sums, step_terms, strict=True)], rows
 
         first = [*self._first, *(tf.fill(term.shape, self._zero) for term in terms)]
         shapes = [tensor.shape for tensor in written]

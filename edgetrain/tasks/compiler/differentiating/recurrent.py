@@ -109,7 +109,7 @@ def _masked(
         return tf.where(tf.reshape(is_kept, [*is_kept.shape, *[1] * (new.shape.rank - is_kept.shape.rank)]), new, old)
 
     # `map` stops at the end of `before`, so the output becomes a state only if there is one for it.
-    states = [*map(chosen, [*after, output], before)]
+    states = [*map(chosen, [*after, output], before, strict=False)]
     return states, states[count:] or [chosen(output, tf.zeros_like(output))]
 
 

@@ -168,7 +168,7 @@ def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping
 
     `places` maps a feature to its column in the operator's input.
     """
-    spans = map(range, forest.roots, forest.roots + forest.count_nodes())
+    spans = map(range, forest.roots, forest.roots + forest.count_nodes(), strict=True)
     nodes = [
         (tree, index, node)
         for tree, span in enumerate(spans)

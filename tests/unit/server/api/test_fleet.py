@@ -194,7 +194,7 @@ class Copies(dict):
         return {"PK": {"S": self._partition}, "SK": {"S": sort}, "body": {"S": self._filled(self._body, found)}}
 
     def get(self, sort: str) -> dict | None:
-        return self[sort] if sort in self else None  # noqa: SIM401 (this is `get`)
+        return self[sort] if sort in self else None
 
 
 def test_devices_of_an_earlier_version_are_indexed_a_part_at_a_time(
