@@ -8,6 +8,7 @@ group that reads the pipe (docs/adr/0021).
 `system.PORTABLE` selects the guard. It is true on every system but Linux, where a variable can also set it.
 """
 
+import ctypes
 import os
 import signal
 import subprocess
@@ -21,6 +22,8 @@ from typing import Any, Final
 
 from localcloud import system
 
+#: The number of Linux's system call `pidfd_open`, on all processors.
+PIDFD_OPEN: Final = 434
 #: Waits for the end of its input, then kills its process group.
 #: Unlike a thread of the child, it cannot be blocked by the child's code. The `trap` lets it survive signals that are
 #: sent to the whole group, and the last word is its name in lists of processes.
@@ -66,7 +69,11 @@ class Tied(ABC):
 
         Call it once, and close it later. Call it before `wait`, after which another process may get the same id.
         """
-        return os.pidfd_open(self.pid)
+        # Some builds of Python, such as conda-forge's, lack `os.pidfd_open`.
+        descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_OPEN, self.pid, 0)
+        if descriptor < 0:
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        return descriptor
 
     def kill_group(self) -> None:
         """Kill the process, and those of its descendants that have not left its group."""

@@ -25,16 +25,12 @@ from keras.src import backend
 from keras.src.backend.common.masking import get_keras_mask as get_keras_mask
 from keras.src.backend.common.masking import set_keras_mask as set_keras_mask
 from keras.src.backend.common.stateless_scope import get_stateless_scope as get_stateless_scope
-from keras.src.models import functional
 from keras.src.models.functional import Functional as Functional
 from keras.src.models.functional import unpack_singleton as unpack_singleton
 
 Tensor = Any
-#: Whether `layer(x, training=False)` in a functional model holds when the model trains.
-#: Before Keras 3.16, the model's mode replaced it.
-KEEPS_MODES: Final = not hasattr(functional, "operation_fn")
 #: Keras's function that runs a recurrent cell over sequences. It is saved here, because `replaced_rnn` patches it.
-RNN: Final = backend.rnn
+RNN: Final = backend.rnn.rnn
 #: Private attributes of `MultiHeadAttention`, with their default values for an input [batch, steps, features].
 USUAL_ATTENTION: Final = {
     "_use_gate": False,
@@ -86,7 +82,7 @@ def replaced_rnn(replacement: Callable[..., Any]) -> AbstractContextManager[Any]
 
     `replacement` gets Keras's original function as its first argument, followed by the arguments of the call.
     """
-    return patch.object(backend, "rnn", partial(replacement, RNN))
+    return patch.object(backend.rnn, "rnn", partial(replacement, RNN))
 
 
 def source_of(tensor: Tensor) -> tuple[Any, Any]:
@@ -103,8 +99,8 @@ def calls_of(layer: Any) -> Sequence[Any]:
 
 
 def has_own_mode(layer: Any) -> bool:
-    """Return whether a functional model calls a layer with a fixed `training`, and this Keras keeps that value."""
-    return KEEPS_MODES and any(call.arguments.kwargs.get("training") is not None for call in calls_of(layer))
+    """Return whether a functional model calls a layer with a fixed `training`."""
+    return any(call.arguments.kwargs.get("training") is not None for call in calls_of(layer))
 
 
 def built_shape(layer: Any) -> Any:

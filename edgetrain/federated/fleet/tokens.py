@@ -65,7 +65,7 @@ def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: 
     start = int(now)
     # The purpose is a prefix of the token's id, because older deployments would refuse a further claim.
     claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))
-    return jwt.encode(claims.model_dump(), key, ALGORITHM)
+    return jwt.encode(claims.model_dump(), jwt.Key.load(key, ALGORITHM), ALGORITHM)
 
 
 def read_token(text: str) -> Token:
@@ -95,7 +95,7 @@ def check_token(token: Token, key: PublicKey, audience: str, now: float) -> None
     """
     try:
         # This checks only the signature. The claims are checked below, against `now` and not the system's clock.
-        jwt.PyJWS().decode(token.text, key, [ALGORITHM])
+        jwt.PyJWS().decode(token.text, jwt.Key.load(key, ALGORITHM), [ALGORITHM])
     except jwt.InvalidTokenError as error:
         raise TokenRefused("the token is not signed with the device's key") from error
     claims = token.claims

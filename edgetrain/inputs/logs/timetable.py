@@ -43,10 +43,10 @@ def place_times(calendar: Calendar, local: Array) -> Array:
         # The position is the whole months since 2000 plus the fraction of the month that has passed, in months of mean
         # length. "M8[M]" and "M8[D]" are NumPy's dates in months and in days.
         first = np.datetime64(START, "D")
-        dates = first + days.astype(np.int64)
+        dates = first + days.astype("m8[D]")
         months = dates.astype("M8[M]")
         passed = (dates - months).astype(np.int64) + seconds / DAY
-        lengths = ((months + 1).astype("M8[D]") - months).astype(np.int64)
+        lengths = ((months + np.timedelta64(1, "M")).astype("M8[D]") - months).astype(np.int64)
         positions = ((months - first.astype("M8[M]")).astype(np.int64) + passed / lengths) * MONTH
     elif calendar.working_days:
         # Weeks count from the Monday before `START`, and have only their working days. A day off has no rank, and
@@ -63,8 +63,8 @@ def place_times(calendar: Calendar, local: Array) -> Array:
 def describe_position(calendar: Calendar, position: float) -> str:
     """Return the date at a position, or in steps of months only its month, as in `2024-12`."""
     if calendar.unit == "months":
-        return str(np.datetime64(START, "M") + int(position // MONTH))
-    return str(np.datetime64(START, "D") + _count_days(calendar, int(position // DAY)))
+        return str(np.datetime64(START, "M") + np.timedelta64(int(position // MONTH), "M"))
+    return str(np.datetime64(START, "D") + np.timedelta64(_count_days(calendar, int(position // DAY)), "D"))
 
 
 def _count_days(calendar: Calendar, day: int) -> int:

@@ -295,7 +295,8 @@ def _workbook(path: Path) -> list[Sheet]:
     try:
         book = load_workbook(path)
         # Leading empty rows are kept, so that the rows' numbers are those that a spreadsheet shows.
-        sheets = [(name, book.get_sheet_by_name(name).to_python(skip_empty_area=False)) for name in book.sheet_names]
+        read = (book.get_sheet_by_name(name, load_merged_cells=False) for name in book.sheet_names)
+        sheets = [(sheet.name, sheet.to_python(skip_empty_area=False)) for sheet in read]
     except CalamineError as error:
         raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
     return [

@@ -184,7 +184,7 @@ TRAINED: dict[str, Any] = {
     "reshaped series": lambda: row(
         SERIES,
         layers.EinsumDense("abc,cd->abd", output_shape=(6, 4), bias_axes="d"),
-        *([layers.TernaryDense(4)] if hasattr(layers, "TernaryDense") else []),  # from Keras 3.16
+        layers.TernaryDense(4),
         layers.Permute((2, 1)),
         layers.ZeroPadding1D(1),
         layers.UpSampling1D(2),

@@ -96,7 +96,6 @@ def test_both_halves_are_the_whole(build, features):
 
 @pytest.mark.parametrize("is_frozen", [True, False], ids=["frozen", "partly frozen"])
 def test_the_halves_keep_the_mode_with_which_a_base_is_called(is_frozen):
-    """Keras 3.16 keeps `training=False` when the model trains, and earlier versions replace it."""
     base = Sequential([Input((4,)), layers.Dense(5, trainable=False), layers.BatchNormalization(), layers.Dense(6)])
     given = Input((4,))
     features = (frozen(base) if is_frozen else base)(given, training=False)

@@ -129,7 +129,7 @@ def test_each_step_has_new_gaussian_noise_also_with_an_empty_batch(size):
     privacy = ExamplePrivacy(clip_norm=0.5, noise_multiplier=3, sampling_rate=0.1)
     noisy = NoisyGradients(privacy, [TensorSpec(name="w", shape=(size,))], examples=200)
     steps = np.array([noisy.of(0, pytest.fail, 1.0)[0] for _ in range(60_000 // size)])
-    assert stats.kstest(steps.ravel(), "norm", (0, 0.5 * 3 / 20)).pvalue > 0.01
+    assert stats.kstest(steps.ravel(), stats.norm(0, 0.5 * 3 / 20).cdf).pvalue > 0.01
     assert np.abs(np.corrcoef(steps) - np.eye(len(steps))).max() < 5 / math.sqrt(size)
 
 

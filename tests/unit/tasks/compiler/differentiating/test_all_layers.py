@@ -15,12 +15,10 @@ pytestmark = pytest.mark.tensorflow
 NO_LAYERS_OF_MODELS = {
     *("InputSpec", "Layer", "Wrapper", "FlaxLayer", "JaxLayer", "TFSMLayer", "TorchModuleWrapper"),
 }
-#: Rejected layers that came with Keras 3.16.
-LATER_LAYERS = {"Mosaic"}
 
 
 def test_every_layer_of_keras_has_its_place():
     there = {member.__name__ for member in vars(keras.layers).values() if isinstance(member, type)}
     models = [build() for build in (*TRAINED.values(), *RANDOM.values(), *NETWORKS.values(), *PLAIN.values())]
     trained = {type(layer).__name__ for model in models for layer in layers_within(model)}
-    assert there - trained == (REFUSED.keys() - (LATER_LAYERS - there)) | NO_LAYERS_OF_MODELS
+    assert there - trained == REFUSED.keys() | NO_LAYERS_OF_MODELS
