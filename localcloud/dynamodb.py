@@ -72,7 +72,8 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
         items, count, last = self._query_partition(*arguments, **others)
         if last is None and count == limit:
             # The key is that of the last item evaluated, so the query is repeated without filter and projection.
-            evaluated, _, _ = self._query_partition(*arguments[:-1], None, **others | {"filter_expression": None})
+            others["filter_expression"] = None
+            evaluated, _, _ = self._query_partition(*arguments[:-1], None, **others)
             last = self._find_last_key(table_name, others["index_name"], evaluated)
         return items, count, last
 

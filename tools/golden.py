@@ -204,7 +204,7 @@ def _suppression() -> list[dict[str, Any]]:
     ]
     cases = []
     for name, boxes, scores, labels, changed in rows:
-        settings = usual | changed
+        settings: dict[str, Any] = usual | changed
         kept = suppress(
             np.array(boxes, np.float64).reshape(-1, 4), np.array(scores), np.array(labels, np.int64), **settings
         )

@@ -49,7 +49,7 @@ def _make_factors(width: int) -> Keys:
 
     They are odd, so that multiplying modulo 2^64 maps different numbers to different products.
     """
-    return np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1)
+    return np.asarray(np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1))
 
 
 def has_few_combinations(x: Array, examples: int) -> bool:

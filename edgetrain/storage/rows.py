@@ -217,7 +217,7 @@ class TableRows:
         page_rows: int | None = None,
     ) -> Iterator[Any]:
         """Yield the items of the rows that `all` returns. Without `is_consistent`, they may be slightly out of date."""
-        query = self._query(partition, prefix, after) | {"ConsistentRead": is_consistent}
+        query: dict[str, Any] = self._query(partition, prefix, after) | {"ConsistentRead": is_consistent}
         if page_rows is not None:
             query["PaginationConfig"] = {"PageSize": page_rows}
         with translated(f"state table rows {partition}"):

@@ -201,7 +201,7 @@ class StackKeeper:
         """
         order = list(self._kinds)
         # Each entry is (row, kind, name), because `making` stores [kind, name].
-        leftovers = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
+        leftovers: list[Any] = [(row, *json.loads(row.text)) for row in self._store.rows(MAKING)]
         # In the reverse order of the kinds, so that parts are removed before their parents.
         for row, kind, name in sorted(leftovers, key=lambda entry: -order.index(entry[1])):
             remove = self._kinds[kind].remove

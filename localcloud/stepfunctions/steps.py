@@ -10,7 +10,7 @@ A `Document` is a JSON value with its text, and a `Path` is a parsed JSONPath.
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from localcloud import limits
 from localcloud.stepfunctions.definition import State, Working
@@ -27,9 +27,12 @@ from localcloud.stepfunctions.path_filters import is_number
 from localcloud.stepfunctions.paths import Path
 from localcloud.stepfunctions.run import Run
 
+#: The class of the step's state, such as a Task or a Wait.
+Kind = TypeVar("Kind", bound=State, covariant=True)
+
 
 @dataclass(kw_only=True)
-class Step[Kind: State]:
+class Step(Generic[Kind]):  # noqa: UP046 (a type parameter cannot be declared covariant)
     """A state that an execution has entered.
 
     Attributes:

@@ -13,7 +13,7 @@ def model() -> keras.Model:
     """Return one unit. PyTorch and NumPy's global generator, which Edgetrain has seeded,
     are the same Mersenne twister.
     """
-    uniform = np.random.randint(0, 2**32, INPUTS + 1, np.uint32) % 2**24 / 2**24
+    uniform = np.random.randint(0, 2**32, INPUTS + 1, dtype=np.uint32) % 2**24 / 2**24
     drawn = (2 * uniform - 1) / np.sqrt(INPUTS)
     built = keras.Sequential([keras.Input((INPUTS,)), keras.layers.Dense(1, "sigmoid")])
     built.set_weights([drawn[:INPUTS, None], drawn[INPUTS:]])

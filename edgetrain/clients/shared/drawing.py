@@ -13,7 +13,7 @@ import hmac
 import secrets
 from collections.abc import Callable
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
@@ -147,8 +147,9 @@ def _lower_sampling_rate(settings: ClientSettings, count: int, share: float) -> 
     """Return the settings of DP-SGD for `count` examples, at this share of its sampling rate."""
     privacy = settings.example_privacy
     lower = privacy and privacy.model_copy(update={"sampling_rate": privacy.sampling_rate * share})
+    changed: dict[str, Any] = {"example_privacy": lower, "examples": count}
     # With these settings, DP-SGD divides its sums by `count` times the rate, whatever the true number of rows is.
-    return DeclaredSize.model_construct(**(dict(settings) | {"example_privacy": lower, "examples": count}))
+    return DeclaredSize.model_construct(**(dict(settings) | changed))
 
 
 def _take_rows(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> TrainingSample:

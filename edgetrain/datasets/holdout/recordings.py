@@ -124,7 +124,7 @@ class Recordings:
         # The file's own key tells its silence from that of another.
         keys = hash_rows(x) ^ self._keys[row] ^ np.arange(len(x), dtype=np.uint64)
         sources = cut_equal_stretches(keys, classes, later)
-        kept = later if held_out else np.arange(len(x)) < max(1, len(x) - later.sum() - overlap * later.any())
+        kept = later if held_out else np.arange(len(x)) < max(1, int(len(x) - later.sum() - overlap * later.any()))
         return x[kept], sources[kept]
 
     def describe(self, noun: str) -> list[Note]:

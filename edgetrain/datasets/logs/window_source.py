@@ -528,7 +528,7 @@ class LogSource(RecordingSource):
         windows = ClientWindows(
             keys,
             # An id with most of a class, such as the only device's, leaves it to the logs.
-            np.where(find_long(ids, classes), logs, ids),
+            np.asarray(np.where(find_long(ids, classes), logs, ids)),
             classes,
             np.concatenate([one.overlaps for one in batches]),
             # The windows' rows may have had sides with other settings.

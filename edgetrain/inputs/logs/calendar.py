@@ -76,7 +76,7 @@ def _read_unix_times(table: Table, place: int) -> Array:
         seconds[fits] = numbers[fits] / unit
     if np.isnan(seconds).all():
         _refuse_numbers(table, place, seconds)
-    return seconds - UNIX_START
+    return np.asarray(seconds - UNIX_START)
 
 
 def read_seasons(table: Table, place: int, settings: Windows, *, alone: bool) -> Array:

@@ -104,7 +104,8 @@ def number_persons(tables: Sequence[Table], column: str | None) -> Persons:
     """
     if column is None or not tables:
         return np.arange(sum(map(len, tables)))
-    return np.unique(np.concatenate([person_keys(table, column) for table in tables]), return_inverse=True)[1]
+    keys = np.concatenate([person_keys(table, column) for table in tables])
+    return np.asarray(np.unique(keys, return_inverse=True)[1])
 
 
 def _place(table: Table, column: str) -> int:

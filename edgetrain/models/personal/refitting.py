@@ -81,7 +81,7 @@ def compute_probabilities(spec: TaskSpec, logits: Array) -> Float64:
         # `complete_logits` turns a single logit z for two classes into the pair 0 and z.
         return _softmax(complete_logits(logits).astype(np.float64))
     # The sigmoid, in a form that cannot overflow.
-    return (1 + np.tanh(logits.astype(np.float64) / 2)) / 2
+    return np.asarray((1 + np.tanh(logits.astype(np.float64) / 2)) / 2)
 
 
 def measure_difference(spec: TaskSpec, design: Design, examples: Labelled, shared_scores: Array) -> float:

@@ -183,7 +183,7 @@ class EvenBatches(ClientSettings):
     @classmethod
     def of(cls, settings: ClientSettings, least: int) -> "EvenBatches":
         """Return a copy of the run's `settings` with even batches of at least `least` examples."""
-        changed = {"batch_size": max(settings.batch_size, least), "shuffle": True, "least": least}
+        changed: dict[str, Any] = {"batch_size": max(settings.batch_size, least), "shuffle": True, "least": least}
         return cls.model_construct(**(dict(settings) | changed))
 
 

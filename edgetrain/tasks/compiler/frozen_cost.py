@@ -37,7 +37,7 @@ def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | No
     place = next(item.SubgraphIndex() for item in signatures if item.SignatureKey().decode() == INFER_FEATURES)
     graph = schema.SubGraphT.InitFromObj(model.Subgraphs(place))
     names = {code: name for name, code in vars(schema.BuiltinOperator).items() if name.isupper()}
-    shapes = [[] if item.shape is None else item.shape.tolist() for item in graph.tensors]
+    shapes: list[list[int]] = [[] if item.shape is None else item.shape.tolist() for item in graph.tensors]
     total = sum(
         _count_multiply_adds(names[model.OperatorCodes(item.opcodeIndex).BuiltinCode()], item, shapes)
         for item in graph.operators

@@ -125,7 +125,8 @@ def _convolve(
     if batch_norm is None:
         bias = weights[f"{convolution}.bias"]
     else:
-        scale = weights[f"{batch_norm}.weight"] / np.sqrt(weights[f"{batch_norm}.running_var"] + BATCH_NORM_EPSILON)
+        variance = weights[f"{batch_norm}.running_var"] + BATCH_NORM_EPSILON
+        scale = np.asarray(weights[f"{batch_norm}.weight"] / np.sqrt(variance), np.float32)
         kernel = kernel * scale[:, None, None, None]
         bias = weights[f"{batch_norm}.bias"] - scale * weights[f"{batch_norm}.running_mean"]
     if stride > 1:  # PyTorch pads all sides alike, and `same` would not

@@ -91,7 +91,7 @@ def test_trees_through_roll_outs_more_examples_a_kill_and_a_rollback(operator, e
         first = ask()
 
         operate(f"federate --task {task} --rounds 12 --devices 1 --device-wait 60 --no-secure-aggregation")
-        operator.models.rollout(task, 2)
+        operator.models.rollout(task, 2, force=True)  # twelve rounds on one device may give a worse model
         eventually(lambda: ask()[:3] == (2, "personal", "good"), "version 2 has one, too")
         second = ask()
         process.kill()

@@ -72,7 +72,7 @@ def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:
     `step` has the run's seed and the round's number. Each `purpose` gives independent numbers in the same round.
     """
     stream = hashlib.shake_128(f"{step.seed} {step.round} {purpose}".encode()).digest(4 * math.prod(shape))
-    return (np.frombuffer(stream, "<u4").reshape(shape) + 0.5) / 2.0**32
+    return np.asarray((np.frombuffer(stream, "<u4").reshape(shape) + 0.5) / 2.0**32)
 
 
 def sum_moments(x: Float32) -> Int64:

@@ -136,7 +136,7 @@ class Forest:
 
     def count_nodes(self) -> Array:
         """Return the number of each tree's nodes."""
-        return np.concatenate([self.roots[1:], [len(self.left)]]) - self.roots
+        return np.asarray(np.concatenate([self.roots[1:], [len(self.left)]]) - self.roots)
 
     def hash_splits(self, first_tree: int, sizes: Array) -> bytes:
         """Return a digest of the splits that the trees from `first_tree` on had when they had these `sizes`.

@@ -177,7 +177,7 @@ class LinearStart:
         counts, _ = self._divide_sums(total)
         # Indexes into `codes`, the most frequent first, of those that at least a small group has.
         frequent = np.argsort(-counts.astype(np.float64), kind="stable")[: (counts >= counted.min_group).sum()]
-        rows += [(*codes[index], 0.0, 0.0, 1.0) for index in frequent]
+        rows += [(*codes[int(index)], 0.0, 0.0, 1.0) for index in frequent]
         return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
 
     def choose_own_terms(self, values: Float32, counted: Counted) -> LinearPart:
