@@ -5,10 +5,9 @@ An archive that is read may come from anyone, so only regular files and folders 
 
 import gzip
 import io
-import shutil
 import tarfile
 from collections.abc import Mapping
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 
 def pack(files: Mapping[str, bytes]) -> bytes:
@@ -43,22 +42,22 @@ def read_members(body: bytes) -> dict[str, bytes]:
 def unpack(body: bytes, folder: Path) -> None:
     """Write the archive's files below `folder`.
 
-    Each member is checked here, because early releases of Python 3.11 lack `tarfile`'s extraction filters. After an
-    error, the files before it stay.
+    After an error, the files before it stay.
 
     Raises:
         tarfile.TarError, OSError, EOFError: it is not a gzip-compressed tar archive, a path leads outside `folder`, or
             a member is neither a file nor a folder.
     """
-    root = folder.resolve()
     with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:
-        for member in archive:
-            path = (root / member.name).resolve()
-            if not path.is_relative_to(root) or not (member.isfile() or member.isdir()):
-                raise tarfile.TarError(f"{member.name} is not a file or folder inside the archive")
-            if member.isdir():
-                path.mkdir(parents=True, exist_ok=True)
-                continue
-            path.parent.mkdir(parents=True, exist_ok=True)
-            with archive.extractfile(member) as content, path.open("wb") as written:  # type: ignore[union-attr] # it is a file
-                shutil.copyfileobj(content, written)
+        archive.extractall(folder, filter=_check_member)  # noqa: S202 (the filter includes tarfile's `data`)
+
+
+def _check_member(member: tarfile.TarInfo, folder: str) -> tarfile.TarInfo:
+    """Return a member without its mode, owner and time, or raise `tarfile.TarError`.
+
+    The filter `data` alone accepts links, absolute paths, and paths that leave the folder and return to it.
+    """
+    path = PurePosixPath(member.name)
+    if path.is_absolute() or ".." in path.parts or not (member.isfile() or member.isdir()):
+        raise tarfile.TarError(f"{member.name} is not a file or folder inside the archive")
+    return tarfile.data_filter(member, folder).replace(mode=None, mtime=None)  # type: ignore[arg-type] # None skips them

@@ -37,6 +37,7 @@ def test_files_and_folders(tmp_path):
     "member",
     [
         ("../outside", b"x", tarfile.REGTYPE),
+        ("../outside/../new/inside", b"x", tarfile.REGTYPE),
         ("/outside", b"x", tarfile.REGTYPE),
         ("link", b"", tarfile.SYMTYPE),
         ("link", b"", tarfile.LNKTYPE),
@@ -47,6 +48,20 @@ def test_anything_else_is_refused(tmp_path, member):
     with pytest.raises(tarfile.TarError, match=r"is not a file or folder inside the archive"):
         unpack(packed(member), tmp_path / "new")
     assert not (tmp_path / "outside").exists()
+
+
+def test_a_link_that_the_folder_has_is_not_followed_out_of_it(tmp_path):
+    (tmp_path / "new").mkdir()
+    (tmp_path / "new" / "link").symlink_to(tmp_path)
+    with pytest.raises(tarfile.OutsideDestinationError):
+        unpack(packed(("link/outside", b"x", tarfile.REGTYPE)), tmp_path / "new")
+    assert not (tmp_path / "outside").exists()
+
+
+def test_an_unpacked_file_is_new(tmp_path):
+    """With the archive's time, Python could take the bytecode of an earlier file of the same size for its own."""
+    unpack(packed(("task.py", b"x", tarfile.REGTYPE)), tmp_path)
+    assert (tmp_path / "task.py").stat().st_mtime > 0
 
 
 def test_an_invalid_archive(tmp_path):
