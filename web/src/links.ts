@@ -2,16 +2,7 @@
 
 /** Part of the id of a place's element (`at-NAME`). */
 export type PlaceName =
-  | "home"
-  | "watch"
-  | "task"
-  | "predict"
-  | "devices"
-  | "sites"
-  | "changes"
-  | "learn"
-  | "see"
-  | "review";
+  "home" | "watch" | "task" | "predict" | "devices" | "sites" | "changes" | "learn" | "see" | "review";
 
 const PAGES = {
   overview: "home",

@@ -182,7 +182,7 @@ async function download(file: ModelFile, progress: Progress): Promise<Uint8Array
     }
     const bytes = new Uint8Array(file.size);
     let done = 0;
-    for (const reader = reply.body.getReader(); ; ) {
+    for (const reader = reply.body.getReader(); ;) {
       const part = await reader.read();
       if (part.done) {
         break;

@@ -89,7 +89,7 @@ function* batches(examples: number, settings: Settings, draws: Draws): Generator
     return;
   }
   const all = stepsOf(examples, settings);
-  for (let count = 0; count < all; ) {
+  for (let count = 0; count < all;) {
     const order = shuffle ? draws.permutation(examples) : inOrder();
     for (let begin = 0; begin < examples && count < all; begin += batch_size) {
       yield order.subarray(begin, begin + batch_size);
