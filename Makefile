@@ -38,7 +38,9 @@ install: $(INSTALLED) ## install all locked packages (the other targets do this 
 	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "edgetrain: $(PYTHON) is $$($(PYTHON) --version 2>/dev/null || echo missing): expected Python 3.14 (make PYTHON=python3.14 ...)" >&2; exit 1; }
 	@# The import refuses a system that is not supported.
 	@$(PYTHON) -c 'import edgetrain'
-	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "edgetrain: $(PYTHON) cannot make virtual environments: apt-get install python3-venv"; exit 1; }
+	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "edgetrain: $(PYTHON) cannot make virtual environments: apt-get install python3.14-venv"; exit 1; }
+	@test ! -f .venv/pyvenv.cfg || $(BIN)/python -c '$(IS_SUPPORTED)' 2>/dev/null || { echo "edgetrain: .venv was made with another Python than 3.14: remove it (rm -rf .venv), and try again" >&2; exit 1; }
+	@$(PYTHON) -m edgetrain.common.application.node npm --version >/dev/null
 	@echo "edgetrain: installing into .venv (TensorFlow among it: a minute the first time)"
 	test -x $(BIN)/python || $(PYTHON) -m venv .venv
 	$(call LOCK_OF,uv) | $(BIN)/python -m pip install --quiet --no-deps --require-hashes -r /dev/stdin

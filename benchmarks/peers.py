@@ -13,11 +13,11 @@ ROOT: Final = Path(__file__).parents[1]
 HOME: Final = ROOT / "build" / "peers"
 #: Peer -> requirements for pip. The versions are fixed, so that figures are reproducible.
 PEERS: Final[dict[str, tuple[str, ...]]] = {
-    "flower": ("flwr[simulation]==1.41.0", "numpy==2.4.6", "tensorflow-cpu==2.21.0"),
-    "lightgbm": ("lightgbm==4.7.0", "numpy==2.4.6", "pandas==3.1.2", "scikit-learn==1.9.1"),
-    "opacus": ("opacus==1.6.0", "torch==2.13.0", "numpy==2.4.6"),
-    "tensorflow": ("numpy==2.4.6", "tensorflow-cpu==2.21.0"),
-    "torch": ("numpy==2.4.6", "torch==2.13.0"),
+    "flower": ("flwr[simulation]==1.47.0", "numpy==2.6.0", "tensorflow-cpu==2.22.1"),
+    "lightgbm": ("lightgbm==4.7.0", "numpy==2.6.0", "pandas==3.1.2", "scikit-learn==1.10.0"),
+    "opacus": ("opacus==1.6.0", "torch==2.16.0", "numpy==2.6.0"),
+    "tensorflow": ("numpy==2.6.0", "tensorflow-cpu==2.22.1"),
+    "torch": ("numpy==2.6.0", "torch==2.16.0"),
 }
 
 

@@ -556,7 +556,7 @@ class PortInUse(UsageError):
 
 
 class NodeMissing(UsageError):
-    """The CDK needs Node.js >= 22.12, which was not found."""
+    """The CDK needs Node.js >= 26, which was not found."""
 
 
 class DeploymentFailed(PermanentError):

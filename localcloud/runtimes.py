@@ -4,7 +4,7 @@ import sys
 
 
 def name_of_this_python() -> str:
-    """Return Lambda's identifier of the running Python: `python3.11`."""
+    """Return Lambda's identifier of the running Python: `python3.14`."""
     return f"python{sys.version_info.major}.{sys.version_info.minor}"
 
 
@@ -17,7 +17,4 @@ def why_not_here(runtime: str) -> str | None:
         return (
             f"its runtime is {runtime}, but this cloud only runs Python functions: write it in Python, or run it on AWS"
         )
-    return (
-        f"its runtime is {runtime}, and this cloud runs on {ours}: give it the runtime {ours}, "
-        f"or start the cloud with Python {runtime.removeprefix('python')}"
-    )
+    return f"its runtime is {runtime}, and this cloud runs on {ours}: give it the runtime {ours}"

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
 
-from edgetrain.common.application.node import command_of, node_environment
+from edgetrain.common.application.node import node_environment
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
 OPENAPI: Final = DOCS / "openapi.json"
@@ -83,12 +83,11 @@ def _add_test(item: dict[str, Any], source: str) -> None:
 
 def _converted(openapi: Path) -> dict[str, Any]:
     environment = node_environment()
-    node = command_of("node", environment) or ["node"]
     with tempfile.TemporaryDirectory() as scratch:
         options = Path(scratch, "options.json")
         written = Path(scratch, "collection.json")
         options.write_text(json.dumps(OPTIONS))
-        command = [*node, "--import", SEEDED, str(PROGRAM), "-s", str(openapi), "-o", str(written), "-c", str(options)]
+        command = ["node", "--import", SEEDED, str(PROGRAM), "-s", str(openapi), "-o", str(written), "-c", str(options)]
         ended = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         if not written.exists():
             raise RuntimeError(f"{PROGRAM.name} wrote no collection of {openapi}: {ended.stdout} {ended.stderr}")

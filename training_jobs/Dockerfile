@@ -2,7 +2,7 @@
 # Build from the project's folder: docker build -f training_jobs/Dockerfile --target serve .
 
 # The release of Debian decides which shared libraries there are (tests/unit/training_jobs/test_image_libraries.py).
-FROM python:3.13-slim-trixie AS base
+FROM python:3.14-slim-trixie AS base
 ENV PYTHONUNBUFFERED=1
 WORKDIR /opt/program
 

@@ -79,7 +79,8 @@ jobs:
           - keras
           - templates
           - web
-    # .ci/install names Debian's packages. The tests need a first process that reaps orphans, and the browsers need shared memory.
+    # .ci/install names Debian's packages, and takes Python and Node.js from conda-forge.
+    # The tests need a first process that reaps orphans, and the browsers need shared memory.
     container:
       image: debian:12
       options: --init --shm-size 2g
@@ -107,7 +108,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -49,7 +49,7 @@ def _with_aws_status(reply: Reply) -> Reply:
 
 def _paths(body: bytes) -> list[str]:
     """Return the paths of an accepted invalidation."""
-    root = ET.fromstring(body)  # noqa: S314 (expat of Python >= 3.11 expands no external entities)
+    root = ET.fromstring(body)  # noqa: S314 (expat expands no external entities)
     # ElementTree writes a tag as `{namespace}Path`.
     return [element.text or "" for element in root.iter() if element.tag.rsplit("}", 1)[-1] == "Path"]
 

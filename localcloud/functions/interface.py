@@ -38,7 +38,7 @@ DEFAULT_RETRIES: Final = EventRetries(2, limits.LAMBDA_EVENT_AGE_SECONDS)
 class FunctionConfiguration:
     """A deployed function.
 
-    `arn` is the invoked ARN, including any qualifier. `runtime` is Lambda's identifier (`python3.11`).
+    `arn` is the invoked ARN, including any qualifier. `runtime` is Lambda's identifier (`python3.14`).
     `code_sha256` is the hash of the zip file that `read_code` returns, in hexadecimal or base64.
     `layers` are in the function's order: files of a later one take precedence. A new `revision` replaces the function:
     new processes start, and old ones end after their current event.

@@ -129,7 +129,7 @@ def objects_to_delete(request: Request, body: bytes) -> list[tuple[str, str | No
 def is_quiet(body: bytes) -> bool:
     """Return whether a DeleteObjects request asks for a response that lists only the errors."""
     # The caller has already passed this body to `objects_to_delete`, which refuses malformed XML.
-    root = ET.fromstring(body)  # noqa: S314 (expat of Python >= 3.11 expands no external entities)
+    root = ET.fromstring(body)  # noqa: S314 (expat expands no external entities)
     return any(local_name(element) == "Quiet" and (element.text or "").strip() == "true" for element in root)
 
 

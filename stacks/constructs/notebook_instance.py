@@ -36,7 +36,7 @@ from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resourc
 from edgetrain.deployment.constructs.storage import Storage
 from stacks.packaging.notebooks import build_notebook_project
 
-#: It includes Python 3.12.
+#: Amazon Linux 2023, which has a package of Python 3.14.
 PLATFORM: Final = "notebook-al2023-v1"
 #: TensorFlow, the CDK and the embedded cloud need about 4 GB.
 VOLUME_GIGABYTES: Final = 20

@@ -95,7 +95,7 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
     signatures = ["${LayersSignatures}"] if state in ("TrainClient", "EvaluateModel") else []
     assert sorted(map(text, properties["Layers"])) == ([*WITH_RUNTIME, *signatures] if runs_programs else plain)
     assert properties["Handler"] == "handler.handler"
-    assert properties["Runtime"] == "python3.13"
+    assert properties["Runtime"] == "python3.14"
     assert properties["Architectures"] == ["x86_64"]
     assert properties["TracingConfig"] == {"Mode": "Active"}
     assert text(properties["LoggingConfig"]["LogGroup"]) == f"${{{state}FunctionLogs}}"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.cli.doctor.machine import MIN_MACOS, PYTHONS
+from edgetrain.cli.doctor.machine import MIN_MACOS, PYTHON
 from edgetrain.deployment.packaging.layers import WHEEL_LAYERS, kept_files, lock_file
 from edgetrain.deployment.packaging.wheels import LOCKED
 from edgetrain.deployment.uv import uv_command, uv_environment
@@ -24,8 +24,8 @@ LIBRARY = re.compile(rb"@[\w./]+/([\w.-]+\.dylib)")
 MACHINES = pytest.mark.parametrize("platform", [MAC, LINUX])
 
 
-def uv_pip(*words: str | Path, platform: str, minor: int = PYTHONS[-1]) -> str:
-    machine = ("--python", sys.executable, "--python-platform", platform, "--python-version", f"3.{minor}")
+def uv_pip(*words: str | Path, platform: str) -> str:
+    machine = ("--python", sys.executable, "--python-platform", platform, "--python-version", PYTHON)
     done = subprocess.run(
         uv_command("pip", *map(str, words), *machine, *FROM_SOURCE[platform]),
         cwd=PROJECT,
@@ -39,10 +39,10 @@ def uv_pip(*words: str | Path, platform: str, minor: int = PYTHONS[-1]) -> str:
 
 
 @MACHINES
-@pytest.mark.parametrize(("lock", "minor"), [*(("dev", minor) for minor in PYTHONS), ("device", PYTHONS[0])])
-def test_every_locked_package_has_a_wheel(platform: str, minor: int, lock: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("lock", ["dev", "device"])
+def test_every_locked_package_has_a_wheel(platform: str, lock: str, tmp_path: Path) -> None:
     wanted = ("--requirement", DEV_LOCK.with_stem(lock))
-    uv_pip("install", "--dry-run", *LOCKED, "--target", tmp_path, *wanted, platform=platform, minor=minor)
+    uv_pip("install", "--dry-run", *LOCKED, "--target", tmp_path, *wanted, platform=platform)
 
 
 @MACHINES

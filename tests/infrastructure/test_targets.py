@@ -59,7 +59,7 @@ def test_our_code_is_the_same_for_every_target(aws: Assembly, host: Assembly) ->
 
 def test_a_function_is_of_its_target(aws_arm64: Assembly, host: Assembly) -> None:
     for assembly, runtime, architecture in (
-        (aws_arm64, "python3.13", "arm64"),
+        (aws_arm64, "python3.14", "arm64"),
         (host, host_target().runtime, host_target().architecture),
     ):
         assert assembly.template(FEDERATED)["Outputs"]["Architecture"]["Value"] == architecture

@@ -27,7 +27,6 @@ from edgetrain.cli.demos.see_page import SeePage, open_tab
 from edgetrain.common.archives import unpack
 from edgetrain.common.reporter import SILENT
 from edgetrain.deployment import process
-from edgetrain.deployment.targets import host_target
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, read_stacks
@@ -37,7 +36,6 @@ from localcloud.cognito.mail import MAIL
 from localcloud.proxies import reached_directly
 from tests.helpers.project import ROOT
 from tests.helpers.releases import COMMITS, read_released_file
-from tests.helpers.walkthroughs.environments import install_functions_python
 from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 NEW_ACCOUNT_CONCURRENCY = 10
@@ -69,17 +67,11 @@ aws_secret_access_key = any
 """
 
 
-@pytest.fixture(scope="module")
-def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return install_functions_python(tmp_path_factory.mktemp("python")) if IS_LIKE_LAMBDA else Path(sys.executable)
-
-
 @pytest.fixture
-def account(
-    python: Path, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> Iterator[Connection]:
+def account(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connection]:
     # Where its ECR finds images.
     monkeypatch.setattr(process, "ASSEMBLIES", tuple(str(tmp_path / name / "cdk.out") for name in ("work", "0.7")))
+    python = Path(sys.executable)
     if getattr(request, "param", None) == "unverified":
         (tmp_path / "unverified").write_text(UNVERIFIED.format(python=python))
         python = tmp_path / "unverified"
@@ -211,7 +203,7 @@ def test_the_guided_way_from_an_empty_account_to_a_round_and_a_detection_and_bac
     assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 1
     functions = account.client("lambda").list_functions()["Functions"]
     runtimes = {one["Runtime"] for one in functions if one["Handler"] != "framework.onEvent"}
-    assert runtimes == {"python3.13" if IS_LIKE_LAMBDA else host_target().runtime}
+    assert runtimes == {"python3.14"}
     deployment = Deployment(lambda: account, SILENT)
     deployment.models.promote("digits")
     assert deployment.predict("digits", ROOT / "examples" / "seven.json").classes == ("7",)

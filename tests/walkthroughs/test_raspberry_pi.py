@@ -82,7 +82,7 @@ def installed(reader: Reader) -> Reader:
         name: value for name, value in reader.environment.items() if name not in {"PYTHONPATH", "VIRTUAL_ENV"}
     }
     pi = replace(reader, environment=environment | {"PIP_COMPILE": "0"})  # bytecode would take most of the time
-    here = {"/tmp/for-pi": "for-pi", "sudo -u edgetrain ": "", "python3": "python", HOME: str(reader.folder / "pi")}
+    here = {"/tmp/for-pi": "for-pi", "sudo -u edgetrain ": "", HOME: str(reader.folder / "pi")}
     for part, other in here.items():
         block = block.replace(part, other)
     pi.run(f"set -e\n{block}")

@@ -36,8 +36,8 @@ from edgetrain.errors import EdgetrainError, UsageError
 from edgetrain.models.runtime.native.library import MACHINES
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 
-#: Minor versions of Python 3 (pyproject.toml, README).
-PYTHONS: Final = range(11, 14)
+#: The supported Python (`.python-version`). TensorFlow has no build for a later one.
+PYTHON: Final = "3.14"
 #: The oldest macOS for which all locked packages have wheels.
 MIN_MACOS: Final = (14,)
 #: Free space that a day's work needs, and the minimum for unpacking the application.
@@ -149,10 +149,9 @@ def _system() -> Finding:
 
 def _python() -> Finding:
     found = f"{platform.python_version()} ({sys.executable})"
-    if sys.version_info[:1] == (3,) and sys.version_info[1] in PYTHONS:
+    if "{}.{}".format(*sys.version_info) == PYTHON:
         return ok("python", found)
-    wanted = f"3.{PYTHONS[0]} to 3.{PYTHONS[-1]}"
-    return fail("python", found, f"install Python {wanted}, and install Edgetrain in a virtual environment with it")
+    return fail("python", found, f"install Python {PYTHON}, and install Edgetrain in a virtual environment with it")
 
 
 def _packages() -> Iterator[Finding]:
@@ -183,10 +182,10 @@ def _node_and_cdk() -> Iterator[Finding]:
 def _node() -> Finding:
     """Check Node.js, found in the same way as for the CDK."""
     try:
-        path = shutil.which("node", path=node_environment()["PATH"])
+        node_environment()
     except EdgetrainError as error:
         return fail("node", "no recent version of Node.js found", str(error))
-    return ok("node", str(path))
+    return ok("node", str(shutil.which("node")))
 
 
 def _cdk(folder: Path) -> Finding:

@@ -6,12 +6,13 @@
 The application's folder is the user's own copy, or else one in the user's cache (`application_dir`).
 """
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.application.node import command_of, node_environment
+from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.places import application_dir
 from edgetrain.common.locks import locked
 from edgetrain.errors import BuildFailed, NodeMissing
@@ -68,13 +69,13 @@ def run_npm(folder: Path, *words: str) -> None:
 
 
 def npm_command() -> tuple[list[str], dict[str, str]]:
-    """Return the words that start npm, and the environment in which it finds a recent Node.js.
+    """Return the words that start npm, and the environment for it.
 
     Raises:
         NodeMissing: there is no Node.js, or no npm.
     """
     environment = node_environment()
-    command = command_of("npm", environment)
-    if command is None:
+    npm = shutil.which("npm")
+    if npm is None:
         raise NodeMissing("npm was not found: install it together with Node.js")
-    return command, environment
+    return [npm], environment

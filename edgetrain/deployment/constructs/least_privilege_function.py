@@ -41,7 +41,7 @@ LOG_RETENTION: Final = logs.RetentionDays.ONE_MONTH
 
 #: The reason that cdk-nag gets for a runtime that is not Lambda's newest.
 RUNTIME_REASON: Final = (
-    "python3.13 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
+    "python3.14 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
     "to the embedded cloud and never to AWS"
 )
 

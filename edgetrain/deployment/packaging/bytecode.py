@@ -26,7 +26,7 @@ from edgetrain.deployment.packaging.wheels import LayerBuildFailed
 #: Where Lambda unpacks layers.
 #: Bytecode contains its source's path, which must not depend on the machine that builds it.
 OPT: Final = "/opt"
-#: Prints the implementation and the version, such as `cpython 3.13.1 final`, and the interpreter's path.
+#: Prints the implementation and the version, such as `cpython 3.14.1 final`, and the interpreter's path.
 DESCRIBE: Final = (
     "import sys; print(sys.implementation.name, '%d.%d.%d %s' % sys.version_info[:4]); print(sys.executable)"
 )
@@ -48,7 +48,7 @@ class Compiler:
 
 @functools.cache
 def find_compiler(version: str) -> Compiler | None:
-    """Return a CPython of a version such as `3.13`, or None if this machine has none.
+    """Return a CPython of a version such as `3.14`, or None if this machine has none.
 
     It tries this interpreter, then one on the PATH or of pyenv, and then one that uv has installed. The version has to
     be the functions' own, because Python ignores the bytecode of other versions.

@@ -98,7 +98,7 @@ def test_what_does_nothing_here_is_named(tmp_path):
     result = list(gaps(stacks_of(tmp_path), tmp_path))
     reasons = {
         "Node": "only runs Python functions",
-        "Old": "start the cloud with Python 3.6",
+        "Old": f"python3.6, and this cloud runs on {name_of_this_python()}: give it the runtime",
         "Image": "container image",
         "Compiled": "it has packages for riscv",
         "Rest": "REST APIs are not supported",

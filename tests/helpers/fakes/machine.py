@@ -12,7 +12,7 @@ SCRIPTS = ROOT / ".ci"
 REAL = ("bash", "dirname", "env")
 RECORDING = (
     *("apt-get", "sudo", "micromamba", "make", "git", "curl", "gcc", "chromium", "qemu-aarch64-static", "debootstrap"),
-    *("firefox-esr", "WebKitWebDriver", "Xvfb", "actionlint", "shellcheck"),
+    *("firefox-esr", "WebKitWebDriver", "Xvfb", "actionlint", "shellcheck", "npm"),
 )
 
 
@@ -29,6 +29,7 @@ class Machine:
     system: str = "Linux"
     user_id: int = 0
     without: Collection[str] = ()
+    node: str = "v26.0.0"
     #: The target for which `make` fails.
     failing: str = ""
 
@@ -41,15 +42,20 @@ class Machine:
         for name in REAL:
             (programs / name).symlink_to(shutil.which(name))
         bodies = {name: f'echo {name} "$@" >>"$LOG"' for name in RECORDING if name not in self.without}
-        bodies |= {"uname": f"echo {self.system}", "id": f"echo {self.user_id}", "python3": ""}
+        bodies |= {"uname": f"echo {self.system}", "id": f"echo {self.user_id}"}
+        runtimes = {"python3": "", "python3.14": "", "node": f"echo {self.node}"}
+        bodies |= {name: body for name, body in runtimes.items() if name not in self.without}
         if self.system == "Linux" and "make" in bodies:
             bodies["make"] += "; echo '  -O[TYPE], --output-sync[=TYPE]'"
+        if "make" in bodies:
+            bodies["make"] += '; echo "$PYTHON $PATH" >"$LOG.make"'
         if self.failing:
             bodies["make"] += f'; [ "$*" != {self.failing} ]'
         for name, body in bodies.items():
             (programs / name).write_text(f"#!/bin/sh\n{body}\n")
             (programs / name).chmod(0o755)
+        shutil.copy(ROOT / ".python-version", self.folder)
         command = [shutil.copytree(SCRIPTS, self.folder / ".ci") / script, *words]
-        variables = {"PATH": str(programs), "SYSTEM_PROGRAMS": str(programs), "PYTHON": "python3", "LOG": str(log)}
+        variables = {"PATH": str(programs), "SYSTEM_PROGRAMS": str(programs), "LOG": str(log)}
         done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
         return Done(done.returncode, done.stderr, log.read_text().splitlines())

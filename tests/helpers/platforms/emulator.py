@@ -1,6 +1,6 @@
-"""A device's installation for arm64 under qemu: Debian's Python, `requirements/device.lock` and the wheel.
+"""A device's installation for arm64 under qemu: `requirements/device.lock` and the wheel.
 
-It has no compiler.
+Its libraries are Debian's, and its Python is conda-forge's, because Debian's is too old. It has no compiler.
 
 It needs neither root nor binfmt_misc, so its Python cannot start another one.
 """
@@ -13,13 +13,16 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from edgetrain.cli.doctor.machine import PYTHON
 from edgetrain.deployment.uv import uv_command, uv_environment
 from tests.helpers.platforms.programs import needed
 from tests.helpers.project import ROOT
 
-#: Debian 12 and its Python, as in Raspberry Pi OS.
+#: Debian 12, as in Raspberry Pi OS, and its version of glibc.
 RELEASE = "bookworm"
-PYTHON = "3.11"
+GLIBC = "2.36"
+#: Python's folder in the emulated system.
+PREFIX = "opt/python"
 #: Between the attempts to download its packages.
 DOWNLOAD_PAUSES_SECONDS = (2, 15, 45)
 #: That of a Raspberry Pi 4. qemu's default has every extension, which would hide illegal instructions.
@@ -50,7 +53,7 @@ class Arm64:
         folders = [self.packages, self.home / "more"] if with_tests else [self.packages]
         variables = {"HOME": str(self.home), "PATH": "", "LANG": "C.UTF-8", "PYTHONPATH": ":".join(map(str, folders))}
         qemu = [needed("qemu-aarch64-static"), "-cpu", PROCESSOR, "-L", self.root]
-        python = [self.root / "usr" / "bin" / f"python{PYTHON}", "-P", "-s"]
+        python = [self.root / PREFIX / "bin" / f"python{PYTHON}", "-P", "-s"]
         return _run(*qemu, *python, *words, cwd=self.home, env=variables)
 
     def edgetrain(self, *words: object) -> str:
@@ -59,7 +62,7 @@ class Arm64:
 
 def installed(home: Path) -> Arm64:
     """Build the wheel of this checkout, and install it in `home` with the locked packages of a device."""
-    machine = Arm64(_system(ROOT / "build" / f"arm64-{RELEASE}"), home)
+    machine = Arm64(_system(ROOT / "build" / f"arm64-{RELEASE}-python{PYTHON}"), home)
     _uv("build", "--wheel", "--no-build-isolation", "--out-dir", home)
     (wheel,) = home.glob("*.whl")
     install = ["pip", "install", "--no-deps", "--only-binary", ":all:", "--target", machine.packages]
@@ -73,7 +76,7 @@ def installed(home: Path) -> Arm64:
 
 
 def _system(root: Path) -> Path:
-    """Download and unpack Debian's packages into `root`, unless it exists."""
+    """Download and unpack Debian's packages and Python into `root`, unless it exists."""
     if not root.exists():
         root.parent.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(dir=root.parent) as scratch:
@@ -82,7 +85,7 @@ def _system(root: Path) -> Path:
             _download(downloads)
             for package in downloads.rglob("*.deb"):
                 _run(needed("dpkg-deb"), "--extract", package, unpacked)
-            _compile(unpacked / "usr" / "lib" / f"python{PYTHON}")
+            _install_python(unpacked / PREFIX)
             if not root.exists():  # another process may have been faster
                 unpacked.rename(root)
     (root / "proc" / "cpuinfo").write_text("".join(map(CPUINFO.format, range(os.cpu_count() or 1))))
@@ -93,7 +96,7 @@ def _download(folder: Path) -> None:
     """Download Debian's packages. debootstrap gives up after one failed request;
     repeated, it keeps the packages that it has.
     """
-    options = ["--arch=arm64", "--variant=minbase", "--download-only", "--include=python3,libstdc++6"]
+    options = ["--arch=arm64", "--variant=minbase", "--download-only", "--include=libstdc++6"]
     for pause in (*DOWNLOAD_PAUSES_SECONDS, None):
         try:
             _run(needed("debootstrap"), *options, "--force-check-gpg", RELEASE, folder)
@@ -105,10 +108,16 @@ def _download(folder: Path) -> None:
             return
 
 
+def _install_python(prefix: Path) -> None:
+    create = ["create", "--quiet", "--yes", "--no-pyc", "--platform", "linux-aarch64", "--prefix", prefix]
+    source = ["--override-channels", "--channel", "conda-forge"]
+    _run(needed("micromamba"), *create, *source, f"python={PYTHON}", env=os.environ | {"CONDA_OVERRIDE_GLIBC": GLIBC})
+    _compile(prefix / "lib" / f"python{PYTHON}")
+
+
 def _compile(folder: Path) -> None:
-    """Compile bytecode here if this Python has the same version. The emulated one would do it ten times as slowly."""
-    if sys.version.startswith(f"{PYTHON}."):
-        _run(sys.executable, "-m", "compileall", "-q", "-x", "/(tests|lexers|sitecustomize)", folder)
+    """Compile bytecode with this Python. The emulated one would do it ten times as slowly."""
+    _run(sys.executable, "-m", "compileall", "-q", "-x", "/(tests?|lexers|idlelib|site-packages)/", folder)
 
 
 def _uv(*words: object) -> None:

@@ -15,4 +15,7 @@ def needed(*names: str) -> str:
     for name in names:
         if found := shutil.which(name, path=folders):
             return found
-    pytest.fail(f"{' or '.join(names)} is not installed: `make test-platforms` installs it on Debian", pytrace=False)
+    pytest.fail(
+        f"{' or '.join(names)} is not installed: `make test-platforms` installs it on Debian, or says how",
+        pytrace=False,
+    )

@@ -30,6 +30,7 @@ from edgetrain import keys
 from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.common.archives import unpack
 from edgetrain.contracts import TaskSpec
+from edgetrain.deployment.targets import AWS_PYTHON
 from edgetrain.sdk.models.exported_onnx import make_served_files
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
@@ -79,12 +80,12 @@ def change_modes(folder: Path, modes: str) -> None:
 
 def find_python() -> str:
     """Return a Python that the program's user can run. Ours may be in root's home."""
-    check = "import ensurepip, sys; sys.exit(not (3, 11) <= sys.version_info < (3, 14))"
-    for python in (os.path.realpath(sys.executable), "/usr/bin/python3"):
+    for python in (sys.executable, *(Path(folder, f"python{AWS_PYTHON}") for folder in os.get_exec_path())):
+        real = os.path.realpath(python)
         with suppress(PermissionError, FileNotFoundError):
-            if subprocess.run([python, "-I", "-c", check], check=False, **NOT_ROOT).returncode == 0:
-                return python
-    pytest.fail("only root can run a supported Python here: apt-get install python3-venv")
+            if subprocess.run([real, "-I", "-c", "import ensurepip"], check=False, **NOT_ROOT).returncode == 0:
+                return real
+    pytest.fail(f"only root can run Python {AWS_PYTHON} here: install one outside root's home, and put it on the PATH")
 
 
 @pytest.fixture(scope="module")

@@ -428,9 +428,10 @@ def test_chrome_is_found_among_the_applications_of_a_mac(tmp_path, monkeypatch) 
     assert "/Applications/" in machine.find_browser()
 
 
-def test_another_python(monkeypatch) -> None:
-    monkeypatch.setattr(sys, "version_info", (3, 9, 1))
-    assert (machine._python().level, "3.11 to 3.13" in machine._python().do) == ("fail", True)
+@pytest.mark.parametrize("minor", [13, 15])
+def test_another_python(monkeypatch, minor: int) -> None:
+    monkeypatch.setattr(sys, "version_info", (3, minor, 1))
+    assert (machine._python().level, "install Python 3.14," in machine._python().do) == ("fail", True)
 
 
 def test_another_version_of_the_cdk_than_the_pinned_one(tmp_path) -> None:

@@ -22,6 +22,25 @@ def test_a_user_installs_by_sudo(tmp_path):
     assert done.calls[-1] == f"sudo env DEBIAN_FRONTEND=noninteractive {INSTALL} xvfb"
 
 
+@pytest.mark.parametrize(
+    ("machine", "package"),
+    [
+        ({"without": ("python3.14",)}, "python=3.14"),
+        ({"without": ("node",)}, "nodejs=26"),
+        ({"without": ("npm",)}, "nodejs=26"),
+        ({"node": "v24.9.0"}, "nodejs=26"),
+    ],
+)
+def test_a_missing_version_comes_from_conda_forge_and_make_gets_it(machine, package, tmp_path):
+    done = Machine(tmp_path, **machine).run("run", "unit")
+    prefix = tmp_path / "build" / package.partition("=")[0]
+    create = f"micromamba create --quiet --yes --prefix {prefix} --override-channels --channel conda-forge {package}"
+    assert done == Done(0, "", [create, "make part-unit"])
+    python, path = (tmp_path / "calls.make").read_text().split()
+    assert python == "python3.14"
+    assert path.index(f"{prefix}/bin:") < path.index(f"{tmp_path}/bin")
+
+
 def test_the_linters_come_only_from_conda_forge(tmp_path):
     (call,) = Machine(tmp_path, without=("actionlint",)).run("install", "linters").calls
     assert call.endswith("/build/linters --override-channels --channel conda-forge actionlint shellcheck")
@@ -31,7 +50,9 @@ def test_the_linters_come_only_from_conda_forge(tmp_path):
     ("groups", "without", "message"),
     [
         (["arm64"], ("qemu-aarch64-static", "apt-get"), "this system has no apt-get: qemu-user-static"),
-        (["linters"], ("actionlint", "micromamba"), "missing: actionlint. Put each on the PATH, or install micromamba"),
+        (["linters"], ("actionlint", "micromamba"), "missing: actionlint shellcheck. Put each on the PATH, or install"),
+        (["basics"], ("python3.14", "micromamba"), "missing: python=3.14. Put each on the PATH, or install micromamba"),
+        (["arm64"], ("micromamba",), "missing: micromamba, which fetches Python for arm64"),
         (["browsers", "safari"], ("Xvfb",), "there is no group safari"),
         ([], (), "expected one or more of"),
     ],

@@ -74,12 +74,33 @@ def test_pytest_collects_the_tests_of_platforms_only_by_name():
 
 
 def test_the_default_python_is_the_first_of_a_supported_version(tmp_path, monkeypatch):
-    for name, code in (("python3", 1), ("python3.13", 1), ("python3.12", 0), ("python3.11", 0)):
+    for name, code in (("python3", 1), ("python3.14", 0)):
         (tmp_path / name).write_text(f"#!/bin/sh\nexit {code}\n")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.delenv("PYTHON", raising=False)
-    assert "python3.12 -m venv .venv" in dry_run("--always-make", ".venv/.locked")
+    assert "python3.14 -m venv .venv" in dry_run("--always-make", ".venv/.locked")
+
+
+@pytest.mark.parametrize(
+    ("old", "message"),
+    [
+        (".venv/bin/python", "another Python than 3.14: remove it (rm -rf .venv)"),
+        ("bin/node", "Node.js >= 26 is needed"),
+    ],
+)
+def test_an_old_environment_or_node_is_refused_before_anything_is_installed(old, message, tmp_path):
+    for name in ("Makefile", "requirements", "edgetrain"):
+        (tmp_path / name).symlink_to(ROOT / name)
+    (tmp_path / old).parent.mkdir(parents=True)
+    (tmp_path / old).write_text("#!/bin/sh\nexit 1\n")
+    (tmp_path / old).chmod(0o755)
+    (tmp_path / old).parent.with_name("pyvenv.cfg").touch()
+    command = ["make", f"PYTHON={sys.executable}", ".venv/.tools"]
+    environment = {"PATH": f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}"}
+    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (2, "")
+    assert message in done.stderr
 
 
 @pytest.mark.parametrize("demo", ["demo", "demo-see", "demo-edge", "demo-central"])

@@ -106,7 +106,7 @@ def test_only_locked_wheels_are_unpacked(command_of: InstallCommand, tmp_path: P
     command = command_of(Path("some.lock"), AWS, tmp_path)
     assert {"--require-hashes", "--no-deps"} <= set(command)
     assert command[command.index("--only-binary") + 1] == ":all:"
-    assert command[command.index("--python-version") + 1] == "3.13"
+    assert command[command.index("--python-version") + 1] == "3.14"
 
 
 def test_pip_is_asked_for_every_tag_of_the_target(tmp_path: Path) -> None:
@@ -143,7 +143,7 @@ def test_the_installers_reason_is_ours(
     monkeypatch.setenv("PIP_FIND_LINKS", "")
     with pytest.raises(
         LayerBuildFailed,
-        match=rf"^some\.lock for target aws \(x86_64, Python 3\.13\): {first_word}.*a-package-of-nobody",
+        match=rf"^some\.lock for target aws \(x86_64, Python 3\.14\): {first_word}.*a-package-of-nobody",
     ):
         wheels.install(lock, AWS, tmp_path / "site")
 

@@ -14,7 +14,7 @@ ELSEWHERE = "arm64" if HERE == "x86_64" else "x86_64"
 
 def test_aws_is_python_3_13_on_x86_64_by_default() -> None:
     target = make_target("aws")
-    assert (target.name, target.architecture, target.runtime) == ("aws", "x86_64", "python3.13")
+    assert (target.name, target.architecture, target.runtime) == ("aws", "x86_64", "python3.14")
     assert make_target("aws", "arm64").architecture == "arm64"
 
 

@@ -22,7 +22,7 @@ from tests.helpers.locks import locked
 from tests.helpers.project import ROOT
 from tests.helpers.shared_libraries import find_outside_needs, list_libraries
 
-BASE = "python:3.13-slim-trixie"
+BASE = "python:3.14-slim-trixie"
 #: Of its packages libc6, libgcc-s1, libstdc++6 and zlib1g.
 OF_BASE = {
     *("ld-linux-x86-64.so.2", "libc.so.6", "libdl.so.2", "libm.so.6", "libmvec.so.1", "libpthread.so.0", "librt.so.1"),
@@ -30,7 +30,7 @@ OF_BASE = {
 }
 #: LiteRT loads these only for the accelerators of Intel and Qualcomm.
 NEVER_LOADED = re.compile(r"libLiteRt(CompilerPlugin|Dispatch)_(IntelOpenvino|Qualcomm)\.so")
-GPU_TENSORFLOW = "2.21.0"
+GPU_TENSORFLOW = "2.22.1"
 #: The folders in nvidia/ with what that version loads by name before it registers a GPU,
 #: and with what those libraries load.
 NVIDIA = ("cublas", "cuda_nvrtc", "cuda_runtime", "cudnn", "cufft", "cusolver", "cusparse", "nccl", "nvjitlink")
@@ -123,7 +123,7 @@ def test_the_gpu_lock_adds_only_what_is_recorded() -> None:
 
 @pytest.mark.parametrize("folders", [NVIDIA, ()], ids=["train-gpu", "train"])
 def test_the_loader_is_told_of_nvidias_folders(tmp_path: Path, folders: tuple[str, ...]) -> None:
-    packages = Path("usr/local/lib/python3.13/site-packages")
+    packages = Path("usr/local/lib/python3.14/site-packages")
     wanted = {packages / "nvidia" / folder / "lib" for folder in folders}
     for folder in (*wanted, packages / "numpy" / "lib", "etc/ld.so.conf.d"):
         (tmp_path / folder).mkdir(parents=True)
