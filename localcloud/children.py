@@ -8,6 +8,7 @@ group that reads the pipe (docs/adr/0021).
 `system.PORTABLE` selects the guard. It is true on every system but Linux, where a variable can also set it.
 """
 
+import ctypes
 import os
 import signal
 import subprocess
@@ -29,6 +30,17 @@ GUARD: Final = ("/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 
 NO_LIFELINE: Final = -1
 #: Without a variable about proxies, Python on macOS uses the system's proxy, also for requests to the cloud.
 NO_PROXY: Final = {"no_proxy": "*"}
+#: The number of Linux's system call `pidfd_open`, on both x86-64 and arm64.
+PIDFD_OPEN: Final = 434
+
+
+def open_pidfd(pid: int) -> int:
+    """Do what `os.pidfd_open` does, which a Python lacks if it was compiled for older kernels, as conda-forge's is."""
+    arguments = map(ctypes.c_long, (PIDFD_OPEN, pid, 0))
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(*arguments)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
 
 
 @dataclass(frozen=True)
@@ -66,7 +78,7 @@ class Tied(ABC):
 
         Call it once, and close it later. Call it before `wait`, after which another process may get the same id.
         """
-        return os.pidfd_open(self.pid)
+        return open_pidfd(self.pid)
 
     def kill_group(self) -> None:
         """Kill the process, and those of its descendants that have not left its group."""

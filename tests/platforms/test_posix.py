@@ -75,7 +75,7 @@ def mac(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mac]:
 @pytest.mark.parametrize(
     "code",
     [
-        "import os; os.pidfd_open(os.getpid())",
+        "import os, localcloud.children; localcloud.children.open_pidfd(os.getpid())",
         "import pathlib; pathlib.Path('/proc/self/stat').read_text()",
         "import socket; socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)",
         "import fcntl, os; fcntl.fcntl(os.pipe()[0], 10, 9)",

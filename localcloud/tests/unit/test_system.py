@@ -93,6 +93,18 @@ def test_a_guard_outlasts_signals_to_its_group_and_leaves_nothing(monkeypatch, t
         os.close(descriptor)
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has descriptors of processes")
+def test_the_descriptor_of_a_process_tells_its_end():
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
+        ending = children.open_pidfd(child.pid)
+        assert not os.get_inheritable(ending)
+        assert not select.select([ending], [], [], 0)[0]
+    assert select.select([ending], [], [], 0)[0]
+    os.close(ending)
+    with pytest.raises(ProcessLookupError):
+        children.open_pidfd(child.pid)
+
+
 def test_a_program_that_cannot_start_leaves_no_guard(monkeypatch, tmp_path):
     monkeypatch.setattr(system, "PORTABLE", True)
     before = set(psutil.Process().children())

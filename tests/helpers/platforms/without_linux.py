@@ -76,6 +76,8 @@ def _audit(event, arguments):
             raise _error(errno.ENOENT)
     elif event == "fcntl.fcntl" and arguments[1] == F_SETSIG:
         raise _error(errno.EINVAL)
+    elif event == "ctypes.dlsym" and arguments[1] == "syscall" and _caller_is_ours():  # macOS has other numbers
+        raise _error(errno.ENOSYS)
     elif event == "os.fork" and _caller_is_ours():  # it exists, but system libraries may abort in the fork
         raise _error(errno.ENOTSUP)
     elif event == "import" and arguments[0] == "runtime_client" and str(arguments[1]).endswith(".so"):
