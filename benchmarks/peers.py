@@ -13,11 +13,11 @@ ROOT: Final = Path(__file__).parents[1]
 HOME: Final = ROOT / "build" / "peers"
 #: Peer -> requirements for pip. The versions are fixed, so that figures are reproducible.
 PEERS: Final[dict[str, tuple[str, ...]]] = {
-    "flower": ("flwr[simulation]==1.47.0", "numpy==2.6.0", "tensorflow-cpu==2.22.1"),
-    "lightgbm": ("lightgbm==4.7.0", "numpy==2.6.0", "pandas==3.1.2", "scikit-learn==1.10.0"),
-    "opacus": ("opacus==1.6.0", "torch==2.16.0", "numpy==2.6.0"),
-    "tensorflow": ("numpy==2.6.0", "tensorflow-cpu==2.22.1"),
-    "torch": ("numpy==2.6.0", "torch==2.16.0"),
+    "flower": ("flwr[simulation]==1.47.0", "numpy==2.5.5", "tensorflow-cpu==2.22.1"),
+    "lightgbm": ("lightgbm==4.7.0", "numpy==2.5.5", "pandas==3.1.2", "scikit-learn==1.10.0"),
+    "opacus": ("opacus==1.6.0", "torch==2.16.0", "numpy==2.5.5"),
+    "tensorflow": ("numpy==2.5.5", "tensorflow-cpu==2.22.1"),
+    "torch": ("numpy==2.5.5", "torch==2.16.0"),
 }
 
 
