@@ -173,5 +173,5 @@ one. In a tie the smaller threshold wins, and then the first class.
 
 #: Begins the section with the code.
 CODE: Final = """
-Run this in the model's folder, followed by the code for one runtime. It needs Python 3.11, NumPy and that runtime.
+Run this in the model's folder, followed by the code for one runtime. It needs Python 3.14, NumPy and that runtime.
 """
