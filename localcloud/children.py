@@ -22,8 +22,6 @@ from typing import Any, Final
 
 from localcloud import system
 
-#: The number of Linux's system call `pidfd_open`, on all processors.
-PIDFD_OPEN: Final = 434
 #: Waits for the end of its input, then kills its process group.
 #: Unlike a thread of the child, it cannot be blocked by the child's code. The `trap` lets it survive signals that are
 #: sent to the whole group, and the last word is its name in lists of processes.
@@ -32,6 +30,17 @@ GUARD: Final = ("/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 
 NO_LIFELINE: Final = -1
 #: Without a variable about proxies, Python on macOS uses the system's proxy, also for requests to the cloud.
 NO_PROXY: Final = {"no_proxy": "*"}
+#: The number of Linux's system call `pidfd_open`, on both x86-64 and arm64.
+PIDFD_OPEN: Final = 434
+
+
+def open_pidfd(pid: int) -> int:
+    """Do what `os.pidfd_open` does, which a Python lacks if it was compiled for older kernels, as conda-forge's is."""
+    arguments = map(ctypes.c_long, (PIDFD_OPEN, pid, 0))
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(*arguments)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
 
 
 @dataclass(frozen=True)
@@ -69,11 +78,7 @@ class Tied(ABC):
 
         Call it once, and close it later. Call it before `wait`, after which another process may get the same id.
         """
-        # Some builds of Python, such as conda-forge's, lack `os.pidfd_open`.
-        descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_OPEN, self.pid, 0)
-        if descriptor < 0:
-            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-        return descriptor
+        return open_pidfd(self.pid)
 
     def kill_group(self) -> None:
         """Kill the process, and those of its descendants that have not left its group."""
