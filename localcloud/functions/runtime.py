@@ -26,7 +26,7 @@ from localcloud.runtimes import name_of_this_python
 #: boto3, the runtime client, and all their dependencies. A test compares the list with the packages' metadata.
 PACKAGES: Final = (
     *("awslambdaric", "simplejson", "snapshot-restore-py"),
-    *("boto3", "botocore", "jmespath", "python-dateutil", "s3transfer", "six", "urllib3"),
+    *("boto3", "botocore", "jmespath", "python-dateutil", "s3transfer", "tzdata", "urllib3"),
 )
 #: The main program of function processes. It is copied into the environment, which has no package of this project.
 BOOTSTRAP: Final = Path(__file__).with_name("bootstrap.py")

@@ -165,10 +165,6 @@ def runtime(tmp_path_factory: pytest.TempPathFactory) -> Path:
         assert spec is not None
         assert spec.origin is not None
         (folder / name).symlink_to(Path(spec.origin).parent)
-    six = find_spec("six")  # dateutil's
-    assert six is not None
-    assert six.origin is not None
-    (folder / "six.py").symlink_to(six.origin)
     return folder
 
 

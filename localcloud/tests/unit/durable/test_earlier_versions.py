@@ -29,8 +29,7 @@ STORED = Path(__file__).with_name("formats")
 
 def stored(name: str, folder: Path) -> Path:
     with tarfile.open(STORED / f"{name}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python has no filters
-        archive.extractall(folder)  # noqa: S202 (the project's own files)
+        archive.extractall(folder, filter="data")
     return folder
 
 
