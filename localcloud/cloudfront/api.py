@@ -38,13 +38,7 @@ class CloudFrontApi:
         invalidates = INVALIDATIONS.fullmatch(request.path.rstrip("/"))
         if request.method == "POST" and invalidates and reply.succeeded:
             self._distributions.cache.invalidate(invalidates.group(1), _paths(body))
-        return _with_aws_status(reply) if "/invalidation" in request.path else reply
-
-
-def _with_aws_status(reply: Reply) -> Reply:
-    """Return the response with AWS's spelling of an invalidation's status, which boto3's waiter expects."""
-    body = b"".join(reply.body).replace(b"<Status>COMPLETED</Status>", b"<Status>Completed</Status>")
-    return Reply(reply.status, {**reply.headers, "Content-Length": str(len(body))}, [body])
+        return reply
 
 
 def _paths(body: bytes) -> list[str]:

@@ -11,9 +11,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 from localcloud.json_api import Refused
 from localcloud.stepfunctions import Engine, FunctionResult, MachineRole, ServiceError, StateMachine, StepFunctionsApi
+from localcloud.stepfunctions.calls import Calls
 from localcloud.stepfunctions.tables import ExecutionRow
 
 PATIENCE_SECONDS = 20.0
@@ -138,6 +140,16 @@ class ManualClock:
             assert self._changed.wait_for(lambda: len(self.asked) >= count, PATIENCE_SECONDS), self.asked
 
 
+class PendingCalls(Calls):
+    """Calls that are never over when `start` returns, so that the number of waits does not depend on a race."""
+
+    async def start(self, call: Callable[[], Any]) -> "asyncio.Future[Any]":
+        returned = threading.Event()
+        future = await super().start(lambda: returned.wait() and call())
+        returned.set()
+        return future
+
+
 @dataclass
 class Outcome:
     """An execution that has ended, with its history from the API."""
@@ -206,16 +218,17 @@ class Bench:
         chosen = {} if random is None else {"random": random}
         #: Executions for which the engine reported a start or an end.
         self.changes: list[ExecutionRow] = []
-        self.engine = Engine(
-            journal,
-            self.cloud,
-            clock=self.clock.now,
-            wait=self.clock.wait,
-            calls=calls,
-            resume=False,
-            changed=self.changes.append,
-            **chosen,
-        )
+        with patch("localcloud.stepfunctions.engine.Calls", PendingCalls):
+            self.engine = Engine(
+                journal,
+                self.cloud,
+                clock=self.clock.now,
+                wait=self.clock.wait,
+                calls=calls,
+                resume=False,
+                changed=self.changes.append,
+                **chosen,
+            )
         self.machines: dict[str, StateMachine] = {} if before is None else before.machines
         self.api = Answers(StepFunctionsApi(self.engine, self.machines.get))
         self.cloud.services["sfn", "startExecution"] = self._nested

@@ -28,7 +28,7 @@ def parameters(function: Any) -> list[str]:
 
 def test_the_pin():
     """docs/adr/0001: the other tests are valid for this version."""
-    assert importlib.metadata.version("moto") == "5.2.5"
+    assert importlib.metadata.version("moto") == "5.2.7"
 
 
 def test_settings_are_read_from_the_environment_at_import():
@@ -440,7 +440,7 @@ def test_cloudfronts_records_accept_another_id_and_return_it():
     backend.distributions["E1"] = record
     assert backend.get_distribution("E1")[0] is record
     assert record.location.endswith("/distribution/E1")
-    assert backend.create_invalidation("E1", ["/*"], "r").status == "COMPLETED"  # `_spelled` corrects it
+    assert backend.create_invalidation("E1", ["/*"], "r").status == "Completed"  # as boto3's waiter expects
     del backend.distributions["E1"]
 
 

@@ -17,6 +17,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from localcloud import process
 from localcloud.errors import StoreUnreadable
 from localcloud.process import RunningCloud
+from localcloud.runtimes import name_of_this_python
 from localcloud.tests.helpers.empty_cloud import make_client
 
 WRITERS = 6
@@ -57,7 +58,7 @@ def template(seen: Path) -> dict[str, Any]:
         "DefinitionSubstitutions": {"Function": {"Ref": "Function"}},
     }
     function = {
-        "Runtime": "python3.11",
+        "Runtime": name_of_this_python(),
         "Handler": "index.handler",
         "Role": {"Fn::GetAtt": ["FunctionRole", "Arn"]},
         "Code": {"ZipFile": CODE},

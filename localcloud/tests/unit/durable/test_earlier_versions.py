@@ -145,6 +145,8 @@ def test_under_another_version_of_moto_stacks_are_rolled_out_again_and_all_is_th
 def test_people_and_keys_that_store_version_2_left_in_one_row_have_rows_of_their_own(tmp_path: Path) -> None:
     """If the process ends before the new rows are written, the old ones still exist."""
     names, known = json.loads((stored("store-version-2", tmp_path) / "known.json").read_text())
+    # moto now states a key's date in milliseconds, as AWS does.
+    known = json.loads(json.dumps(known).replace("00:03:39.948275", "00:03:39.948000"))
     files = RecordingFiles(ends_at=1)
     with pytest.raises(StoreFailed):
         Data(tmp_path, files)
