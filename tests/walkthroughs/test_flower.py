@@ -36,7 +36,7 @@ initial_weights, train, evaluate = from_flower(app, lambda: {"w": np.zeros(1)}, 
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return python_with(tmp_path_factory.mktemp("flower"), "flwr==1.42.0")
+    return python_with(tmp_path_factory.mktemp("flower"), "flwr==1.47.0")
 
 
 @pytest.fixture(autouse=True)

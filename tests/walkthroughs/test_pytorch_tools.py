@@ -14,7 +14,7 @@ import pytest
 
 import edgetrain
 from tests.helpers.project import ROOT
-from tests.helpers.walkthroughs.environments import python_with
+from tests.helpers.walkthroughs.environments import python_with_torch
 from tools.coins import write_set
 
 READ_MLFLOW = """import json, mlflow
@@ -27,15 +27,14 @@ print(json.dumps([[run.data.tags, run.data.params, {one.step: one.value for one 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
     packages = (
-        "torch==2.14.1",
-        "timm==1.0.32",
+        "timm==1.1.0",
         "onnxscript",
         "lightning==2.6.6",
         "transformers==5.27.1",
         "accelerate==1.16.0",
         "mlflow==3.19.0",
     )
-    return python_with(tmp_path_factory.mktemp("tools"), *packages)
+    return python_with_torch(tmp_path_factory.mktemp("tools"), *packages)
 
 
 def run_in(folder: Path, *words: str | Path) -> str:

@@ -13,7 +13,7 @@ from edgetrain.deployment.uv import uv_command
 from tests.helpers.project import ROOT
 from tests.parts.running import SHARED_FOLDER_VARIABLE
 
-TORCH = "torch==2.13.0"
+TORCH = "torch==2.16.0"
 
 
 def python_with(folder: Path, *packages: str, base: Path | None = None) -> Path:

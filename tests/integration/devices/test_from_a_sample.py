@@ -87,10 +87,13 @@ def test_wisdm_on_devices_is_within_two_points_of_its_import(request, tmp_path, 
             device.enrol(operator)
             stack.callback(operator.devices.revoke, name)
             stack.enter_context(device.training("wisdm", "--every", "1"))
-        operator.federate("wisdm.py", devices=3).wait()
+        # Each run tests on other people, and might go back to a different round.
+        operator.federate("wisdm.py", devices=3, keep="last").wait()
     answers = {"devices": operator.models.predict("wisdm", test, version=1)}
     for name, model in (("forest", "trees"), ("network", "network")):
-        result = edgetrain.simulate(name, data=parts, label_column="activity", model=model, baselines=False)
+        result = edgetrain.simulate(
+            name, data=parts, label_column="activity", model=model, keep="last", baselines=False
+        )
         answers[name] = result.predict(test)
     scores = {name: (test.activity == [*found.classes]).mean() for name, found in answers.items()}
     print(scores)  # noqa: T201

@@ -201,7 +201,7 @@ def test_a_process_that_is_found_dead_is_replaced(deployment: Deployment, monkey
     idle = deployment.executor._pool._idle[-1][1]
     eventually(lambda: idle._poll.poll(0), "it has asked for its next event")
     os.kill(first, signal.SIGKILL)
-    eventually(lambda: not is_running(first), "it is dead")
+    eventually(lambda: idle.has_exited, "all its threads are dead")
     monkeypatch.setattr(FunctionProcess, "has_exited", False)  # it ended just after the pool checked it
 
     assert deployment.answer("dies") != first

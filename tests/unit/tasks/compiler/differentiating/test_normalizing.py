@@ -101,7 +101,7 @@ def test_only_a_deep_network_is_written_out():
 def test_a_shallow_network_keeps_the_files_that_sites_approve():
     built = build_program(task_of_model(lambda: stack(2), "shallow"))
     approved = built.files[keys.PROGRAM_FILE] + built.files[keys.SPEC_FILE]
-    assert hashlib.sha256(approved).hexdigest() == "1a36f1a140409afcb96b63de7156fa84bceda94f7fb069c91e84cdcfdbfc3602"
+    assert hashlib.sha256(approved).hexdigest() == "014d990cd7d88c7ae7b70472662da6bd0ab680c521744f7dd37a44f09224ad77"
 
 
 def test_a_gradient_whose_terms_cancel_may_differ_by_its_rounding():

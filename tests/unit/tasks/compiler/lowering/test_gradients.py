@@ -1,5 +1,6 @@
 """Compare exported programs with TensorFlow's gradients, for every layer with a lowering."""
 
+import keras
 import numpy as np
 import pytest
 from keras import layers
@@ -89,7 +90,7 @@ def test_gradients_are_one_partition(network):
 def test_fifty_steps_stay_close_to_tensorflows(network):
     program = exported(network)
     rng = np.random.default_rng(9)
-    reference = program.model.__class__.from_config(program.model.get_config())
+    reference = keras.models.clone_model(program.model)
     reference.set_weights(program.model.get_weights())
     weights = program.weights
     for _ in range(50):
