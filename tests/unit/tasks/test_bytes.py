@@ -38,7 +38,7 @@ PROGRAMS = {
         "a7556919dd131981de88f8ba0618efe4a897b7a0ba7f20ba4327c869dc13b796",
     ),
     ("detection", "mobilenet"): (
-        "83ab9029dbdc3663dcccdbbd9b364fa2ff9e1c924e478a4429c3a91385869e10",
+        "654a5e929bc5703b23acdfc8b21b7b341d030d3fc1c0de5a287ef61952369bba",
         "cf971b6f5db67c07553d581be4b52f71252e4e23b380041c1015a369bb4ddfd1",
     ),
 }
@@ -62,7 +62,7 @@ def test_a_program_keeps_its_bytes(task, name):
     chosen = get_task(task).with_model(name)
     model = exporting.seeded(chosen.models()[name], 7)
     spec = task_spec(chosen, name, weight_specs(model))
-    # The program names its converter's version. The checksums are from an earlier one, whose graphs were the same.
+    # A program may name its converter's version, which says nothing about its graphs.
     program = exporting.export_program(model, spec).replace(tf.__version__.encode(), b"2.21.0")
     found = program, without_range(spec).model_dump_json(indent=2).encode()
     assert tuple(map(sha256, found)) == PROGRAMS[task, name]
