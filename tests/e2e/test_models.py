@@ -74,6 +74,13 @@ def confirm(tab: Page, button: str, **fields: str) -> None:
     tab.get_by_role("dialog").locator("[type=submit]").click()
 
 
+def force_rollout(tab: Page) -> None:
+    """Repeat a roll-out that the gate has refused."""
+    expect(tab.get_by_role("dialog").get_by_role("alert")).to_contain_text("worse than a constant answer")
+    tab.get_by_label("Roll it out anyway").check()
+    tab.get_by_role("dialog").locator("[type=submit]").click()
+
+
 def test_an_operator_chooses_a_row_of_the_thresholds(
     site: Site, see: Open, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -100,12 +107,13 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     tab.goto(f"{site.url}/#models/{two_versions}")
     confirm(tab, "Roll out: version 1")
     expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
+    watch.expect("409")
     confirm(tab, "Roll out: version 2", Per_cent="25")
+    force_rollout(tab)
     expect(figure(tab, "devices")).to_have_text(re.compile(r"version 2.*offered to 25.% of .* get version 1"))
     confirm(tab, "Roll back devices")
     expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
 
-    watch.expect("409")
     confirm(tab, "Promote: version 2")
     expect(tab.get_by_role("dialog").get_by_role("alert")).to_contain_text("worse than a constant answer")
     warning = "Warning: this version is a poor detector: its AP50 is 0.100."
@@ -137,7 +145,7 @@ def _schedule(rows: TableRows, two_versions: str) -> Iterator[None]:
 
 @pytest.mark.usefixtures("_schedule")
 def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
-    site: Site, see: Open, rows: TableRows, two_versions: str
+    site: Site, see: Open, watch: Watch, rows: TableRows, two_versions: str
 ) -> None:
     tab = see(person=site.operator).page
     devices = DynamoDevices(rows)
@@ -153,7 +161,9 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
     tab.get_by_label("Unit").select_option("hours")
     tab.get_by_label("Compare the answers").uncheck()
     look_at("stages-dialog", tab)
+    watch.expect("409")
     tab.get_by_role("dialog").locator("[type=submit]").click()
+    force_rollout(tab)
     expect(figure(tab, "devices")).to_contain_text("in stage 1 of 2")
     stages = devices.rollout(two_versions).stages
     assert stages.plan == StagePlan(percents=(20, 100), wait_seconds=7200, needs_counts=False)
