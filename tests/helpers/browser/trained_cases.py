@@ -57,6 +57,8 @@ class Case:
 
 
 def of_table(name, folder, rows, label, **more):
+    # An import would leave out a test row that equals a training row.
+    rows = rows.drop_duplicates([name for name in rows if name != more.get("client_column")])
     is_test = np.arange(len(rows)) % 5 == 0
     test = rows[is_test].drop(columns=more.get("client_column", []))
     (folder / "new").mkdir()
@@ -69,8 +71,7 @@ def machines(name, folder):
     rows = pd.DataFrame({"Heat": rng.normal(70, 10, 300).round(1), "Line": rng.choice([*"ABC"], 300)})
     rows["Age"] = np.where(rng.random(300) < 0.2, np.nan, rng.integers(1, 20, 300))
     rows["Fails"] = np.where(rows["Heat"] + 9 * (rows["Line"] == "B") > 75, "yes", "no")
-    # An import would leave out a test row that equals a training row.
-    return of_table(name, folder, rows.drop_duplicates(), "Fails", clients=3)
+    return of_table(name, folder, rows, "Fails", clients=3)
 
 
 def penguins(name, folder):
