@@ -137,7 +137,7 @@ def write_copies(folder: Path, rng: np.random.Generator) -> None:
     side = 3 * SIDE
     for place, name in _make_class_folders(folder, rng):
         scene = draw_scene(rng, side + 24)
-        for left, top in rng.integers(8, 17, (EXAMPLES, 2)):
+        for left, top in rng.integers(8, 17, (EXAMPLES, 2)).tolist():
             view = scene.rotate(rng.uniform(-8, 8)).crop((left, top, left + side, top + side))
             copy = ImageEnhance.Brightness(view).enhance(rng.uniform(0.8, 1.2))
             copy.save(place / f"IMG_{name}_jpg.rf.{rng.bytes(16).hex()}.jpg", quality=90)

@@ -86,7 +86,7 @@ def write_photographs(folder):
     for name in PHOTOGRAPHS:
         whole = Image.fromarray(getattr(skimage.data, name)()).convert("L")
         corners = [(x, y) for x in range(0, whole.width - side, side) for y in range(0, whole.height - side, side)]
-        for number, (x, y) in enumerate(rng.permutation(corners)[:20]):
+        for number, (x, y) in enumerate(rng.permutation(corners)[:20].tolist()):
             file = folder / f"client-{number % 2}" / name / f"{number}.png"
             if number >= 10:
                 file = folder.with_name(f"{name}-{number}.png")

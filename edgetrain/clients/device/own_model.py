@@ -120,7 +120,7 @@ class OwnPredictor(Predictor):
         # put into the version's `model.tflite`; or through the training program.
         self._program = None if program is None else TrainingProgram(program, spec)
         if spec.is_standalone:
-            self.model = FrozenModel(StandaloneProgram(spec).learner.export(own))
+            self.model = FrozenModel(StandaloneProgram(spec).learner.export(own), in_place=True)
         elif program is None:
             self.model = FrozenModel(replace_weights((folder / keys.MODEL_FILE).read_bytes(), spec, own))
 

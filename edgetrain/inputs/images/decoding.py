@@ -56,8 +56,7 @@ __all__ = [
 Rgb = npt.NDArray[np.uint8]
 #: The grey of an image with more than 8 bits, [height, width].
 Levels = npt.NDArray[np.float32]
-#: Pillow's readers are called directly, because `Image.open` would apply its own limit on the size, which `essence` has
-#: already checked.
+#: Pillow's readers are called directly, because `essence` has already found the format.
 READERS: Final = {JPEG: JpegImageFile, PNG: PngImageFile}
 #: Quality of scaled JPEGs, without chroma subsampling: it changes detection scores by about 0.01.
 QUALITY: Final = 92
@@ -234,11 +233,11 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
     if isinstance(file, bytes) or (isinstance(file, OwnImage) and media_type(file.body)):
         yield open_image(essence(file) if isinstance(file, bytes) else own_essence(file.body))
         return
-    # Pillow's own check also covers images within a file, such as those of an icon.
-    usual = Image.MAX_IMAGE_PIXELS
-    Image.MAX_IMAGE_PIXELS = limits.PHOTOGRAPH_PIXELS
     try:
-        with _CountedReads(io.FileIO(file) if isinstance(file, Path) else io.BytesIO(file.body)) as source:
+        with (
+            _allow_photographs(),
+            _CountedReads(io.FileIO(file) if isinstance(file, Path) else io.BytesIO(file.body)) as source,
+        ):
             try:
                 with _ignore_pillow_warnings():
                     image = Image.open(source, formats=sorted({*own_formats().values()}))
@@ -251,6 +250,15 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
                 yield image
     except (OSError, ValueError) as error:
         raise _undecodable(error) from error
+
+
+@contextmanager
+def _allow_photographs() -> Iterator[None]:
+    """Set Pillow's own limit to ours in a block. It also covers images within a file, such as those of an icon."""
+    usual = Image.MAX_IMAGE_PIXELS
+    Image.MAX_IMAGE_PIXELS = limits.PHOTOGRAPH_PIXELS
+    try:
+        yield
     finally:
         Image.MAX_IMAGE_PIXELS = usual
 
@@ -400,7 +408,7 @@ def open_image(source: Essence) -> Image.Image:
         PictureInvalid: it is damaged.
     """
     try:
-        with _ignore_pillow_warnings():
+        with _allow_photographs(), _ignore_pillow_warnings():
             image = READERS[source.media_type](io.BytesIO(source.body))
     except Exception as error:  # a damaged file can make Pillow's readers raise anything
         raise _undecodable(error) from error

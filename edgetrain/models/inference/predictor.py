@@ -101,7 +101,7 @@ class Predictor:
         if spec.kind == "detection" and spec.trainer is None:
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
         if spec.trainer is None:
-            self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
+            self.model = FrozenModel(folder / keys.MODEL_FILE, threads, in_place=spec.is_standalone, delegate=delegate)
             self.interface = describe_interface(spec)
             self.output = self.model.output(LOGITS)
             if math.prod(self.model.shape) != spec.x.size:

@@ -104,10 +104,10 @@ def measure(
     # Many rows of a table are faster in batches. These do not watch the clock, so they are used only without a
     # deadline. `run` returns None if batches fail, or answer differently from single rows.
     if TABLE_COLUMNS in spec.preprocessing and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
-        loaded = FrozenModel(model)
+        loaded = FrozenModel(model, in_place=spec.is_standalone)
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:
-        answers = answers_of(model, _yield_until(x, deadline), LOGITS)
+        answers = answers_of(model, _yield_until(x, deadline), LOGITS, in_place=spec.is_standalone)
     class_count = len(classes or spec.labels)
     # A classifier with two classes may have a single logit.
     if answers.shape[-1] != class_count and not is_single_logit(spec.kind, class_count, answers.shape[-1]):
@@ -222,14 +222,14 @@ def measure_answers(
     return Measured(metrics, by_class, assessment=note_unweighted(assessment, spec, metrics), sourced=sourced)
 
 
-def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:
+def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None, *, in_place: bool = False) -> Array:
     """Return a `model.tflite`'s output for each example: the `preferred` one if it exists, else the Keras model's.
 
     The file has the output of the Keras model from which it was made, and may also have one with the logits before that
-    model's final activation, which is named `LOGITS`.
+    model's final activation, which is named `LOGITS`. `in_place` is that of `FrozenModel`.
 
     Raises:
         ProgramInvalid: it is not a model for such examples.
     """
-    loaded = FrozenModel(model)
+    loaded = FrozenModel(model, in_place=in_place)
     return np.stack([loaded.run(example, loaded.output(preferred)) for example in x])

@@ -48,7 +48,8 @@ class FrozenModel:
     ) -> None:
         """Load a file or its bytes. LiteRT maps a file into memory, so several models of one file share it.
 
-        With `in_place` it makes no faster copy of the weights.
+        With `in_place` it makes no faster copy of the weights. Trees need that, because the kernels for such a copy
+        would add their leaves in an order that depends on the processor.
         `delegate` is the library of a LiteRT delegate, which runs it on an accelerator.
 
         Raises:

@@ -92,7 +92,7 @@ def test_the_result_does_not_depend_on_the_number_of_processes(root: Path, monke
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     monkeypatch.delenv("PYTHONHASHSEED", raising=False)
     has_cores(monkeypatch, 4)
-    one, two = (simulate(root, REVEALING, rounds=2, processes=count) for count in (1, 2))
+    one, two = (simulate(root, REVEALING, rounds=2, keep="last", processes=count) for count in (1, 2))
     assert one.weights["mean"].tobytes() == two.weights["mean"].tobytes()
     assert one.history["loss"].tolist() == two.history["loss"].tolist()
     assert 2 < one.weights["mean"] < 3

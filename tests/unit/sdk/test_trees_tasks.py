@@ -18,6 +18,7 @@ from edgetrain.federated.learners.trees.learner import TreesLearner
 from edgetrain.federated.protocol.features import find_reason_to_decline, list_required_features
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.inputs.tables.survey import Spread
+from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen import answers_of
 from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
@@ -89,7 +90,18 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
     x[-50:, :4] = rng.normal(size=(50, 4)).round()
     for one in (model, learner.make_initial_model()):
         np.testing.assert_allclose(answers_of(learner.export(one), x), learner.infer(one, x), atol=1e-5)
-        np.testing.assert_array_equal(answers_of(learner.export(one), x), learner.imitate_export(one)(x))
+        np.testing.assert_array_equal(answers_of(learner.export(one), x, in_place=True), learner.imitate_export(one)(x))
+
+
+def test_many_numbers_are_predicted_in_batches_with_the_bits_of_single_rows(tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    caplog.set_level("INFO", row_batches.__name__)
+    rows = pd.DataFrame(np.random.default_rng(0).normal(size=(max(400, row_batches.MIN_ROWS), 2)), columns=["a", "b"])
+    given = {"label_column": "y", "rounds": 12, "clients": 2, "processes": 1, "baselines": False, "progress": False}
+    edgetrain.simulate("waves", data=rows.assign(y=np.sin(3 * rows.a) * rows.b), save="model", **given)
+    together = edgetrain.predict("model", rows).values
+    np.testing.assert_array_equal(together[:30], edgetrain.predict("model", rows[:30]).values)
+    assert "row by row" not in caplog.text
 
 
 @pytest.mark.parametrize(

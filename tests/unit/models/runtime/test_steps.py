@@ -1,5 +1,6 @@
 """The calculations of a client: batches by epochs or steps, FedSGD, FedProx, clipping."""
 
+import keras
 import numpy as np
 import pytest
 from hypothesis import given
@@ -115,7 +116,7 @@ def tensorflow_run(network, x, y, settings, seed=1):
     """Return the weights after training with TensorFlow's gradients on the same batches,
     with the papers' equations in float64.
     """
-    model = network.model.__class__.from_config(network.model.get_config())
+    model = keras.models.clone_model(network.model)
     model.set_weights(network.model.get_weights())
     origin = [variable.numpy() for variable in model.trainable_variables]
     for batch in batches(len(x), settings, np.random.default_rng(seed)):
@@ -136,7 +137,7 @@ def test_with_adam_a_step_is_made_of_the_clipped_gradient_of_the_whole_batch(net
     x, y = examples(13)
     changes = {"optimizer": "adam", "clip_norm": 0.3, "learning_rate": 0.01, "batch_size": 13, "epochs": 3}
     outcome = train(program, network.weights, x, y, ClientSettings(**changes))
-    model = network.model.__class__.from_config(network.model.get_config())
+    model = keras.models.clone_model(network.model)
     model.set_weights(network.model.get_weights())
     adam = Adam(variable.shape for variable in model.trainable_variables)
     for batch in batches(13, ClientSettings(**changes), np.random.default_rng(1)):

@@ -1,5 +1,6 @@
 """TrainingProgram.train: batches of any size, deadlines, and independence of consecutive clients."""
 
+import keras
 import numpy as np
 import pytest
 
@@ -18,7 +19,7 @@ def settings(batch_size=BATCH, epochs=1, learning_rate=RATE):
 
 def tensorflow_epoch(network, x, y, batch_size, seed=1):
     """Return the weights and the mean loss after one epoch of TensorFlow's own SGD on the same batches."""
-    model = network.model.__class__.from_config(network.model.get_config())
+    model = keras.models.clone_model(network.model)
     model.set_weights(network.model.get_weights())
     order = np.random.default_rng(seed).permutation(len(x))
     total = 0.0
