@@ -89,6 +89,7 @@ def test_centralised(account: Account, tmp_path: Path) -> None:
     assert (tmp_path / "build" / "centralised" / "model" / "model.tflite").is_file()
     image, _ = edgetrain.generate_scene(seed=0, number=1)
     here = edgetrain.LocalDetector(tmp_path / "build" / "centralised" / "model").detect(image, min_score=0.01)[0]
+    account.deployment.models.promote("detection", 1)  # the gate holds back the poor model of so short a training
     (served,) = account.deployment.detect(image, "detection", min_score=0.01, max_detections=1)
     assert served.model_dump() == pytest.approx(here.model_dump(), abs=0.05)
     assert count_images(done) == 3
