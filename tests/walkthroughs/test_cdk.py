@@ -64,7 +64,7 @@ def _changed(deployer: Deployer) -> None:
     deployer.change()
     result = deployer.cdk("diff")
     changed = [line.split() for line in result.splitlines() if line.startswith(("[~]", "[+]", "[-]"))]
-    expected = ["[~]", "AWS::Lambda::Function", "Default/StartRunFunction/Function"]
+    expected = ["[~]", "AWS::Lambda::Function", "EdgetrainFederated/Default/StartRunFunction/Function"]
     assert [words[:3] for words in changed] == [expected], result
     deployer.cdk("deploy", "--all", "--require-approval", "never", "--app", "cdk.out")
     after = deployer.player()
