@@ -27,6 +27,7 @@ from edgetrain.cli.demos.see_page import SeePage, open_tab
 from edgetrain.common.archives import unpack
 from edgetrain.common.reporter import SILENT
 from edgetrain.deployment import process
+from edgetrain.deployment.targets import AWS_PYTHON
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, read_stacks
@@ -287,6 +288,9 @@ def check_out_release(reader: Reader, release: str) -> Reader:
     read_released_file(release, "app.py")
     folder = reader.folder.parent / release
     unpack(subprocess.check_output(["git", "archive", "--format=tar.gz", COMMITS[release]], cwd=ROOT), folder)
+    # The stand-in account runs functions only on its own Python.
+    targets = folder / "edgetrain" / "deployment" / "targets.py"
+    targets.write_text(re.sub(r"(?m)^(AWS_PYTHON: Final = ).*", rf'\1"{AWS_PYTHON}"', targets.read_text()))
     (folder / "build").mkdir()
     for cache in ("node_modules", "build/layers"):
         (folder / cache).symlink_to(ROOT / cache)
