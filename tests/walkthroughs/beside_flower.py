@@ -25,12 +25,19 @@ class Nodes:
     def __init__(self, app, run_config: dict) -> None:
         self._app = app
         self._run_config = run_config
+        self._replies = {}
 
     def get_node_ids(self) -> range:
         return range(CLIENTS)
 
-    def send_and_receive(self, messages, **_) -> list:
-        return [self._app(message, self._context(message.metadata.dst_node_id)) for message in messages]
+    def push_messages(self, messages) -> list[str]:
+        for message in messages:
+            vars(message.metadata)["_message_id"] = name = str(message.metadata.dst_node_id)
+            self._replies[name] = self._app(message, self._context(message.metadata.dst_node_id))
+        return [*self._replies]
+
+    def pull_messages(self, ids) -> list:
+        return [self._replies.pop(one) for one in ids]
 
     def _context(self, node: int) -> Context:
         return Context(1, node, {"partition-id": node, "num-partitions": CLIENTS}, RecordDict(), self._run_config)
