@@ -4,10 +4,8 @@ The modules for the cloud's process and for the Python API are imported inside t
 not need them start faster.
 """
 
-import threading
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,12 +17,6 @@ from edgetrain.sdk.cloud.clouds import deploy_embedded, find_connection
 if TYPE_CHECKING:
     from edgetrain.deployment.process import RunningCloud
     from edgetrain.sdk.deployment import Deployment
-
-#: Modules that `edgetrain up` needs after the cloud has started, and that `load_ahead` imports meanwhile.
-LOADED_AHEAD = (
-    "boto3.session",
-    "edgetrain.sdk.cloud.setup",
-)
 
 
 def deploy_application(
@@ -42,16 +34,6 @@ def deploy_application(
     `endpoint` is the URL of the running embedded cloud.
     """
     return deploy_embedded(endpoint, progress, only, context=context)
-
-
-def load_ahead() -> None:
-    """Import the modules for deploying and publishing in a thread, while the cloud starts."""
-    threading.Thread(target=_import_all, name="load-ahead", daemon=True).start()
-
-
-def _import_all() -> None:
-    for module in LOADED_AHEAD:
-        import_module(module)
 
 
 def start_cloud(folder: Path, port: int | None = None, lambda_concurrency: int | None = None) -> "RunningCloud":

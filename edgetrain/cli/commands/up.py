@@ -18,7 +18,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.background_coco import start_coco
-from edgetrain.cli.cloud import deploy_application, load_ahead, start_cloud, stop_cloud
+from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
 from edgetrain.cli.commands.status import additional_accounts
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CocoOption
@@ -104,9 +104,6 @@ def up(
         # `kill` and a closed terminal raise `KeyboardInterrupt` too, so that `stopping` stops the cloud for them as
         # well.
         with signals_interrupt(), ExitStack() as stopping:
-            if deploy:
-                # A thread imports the modules for deploying while the cloud starts.
-                load_ahead()
             running = start_cloud(folder, port, lambda_concurrency)
             stopping.callback(stop_cloud, folder)
             console.note(f"The embedded cloud listens at {running.endpoint} (process {running.pid}).")

@@ -46,6 +46,7 @@ def take_away(starts):
         for module, names in MISSING.items():
             for name in names:
                 vars(module).pop(name, None)
+        os.process_cpu_count = os.cpu_count  # as where `sched_getaffinity` is missing
         resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
         _restrict_socket_pairs()
         _pass_on(starts)
