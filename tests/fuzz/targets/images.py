@@ -107,7 +107,8 @@ def make_own_image(random: Random) -> bytes:
     if random.random() < 0.3:
         return make_image(random)
     name = random.choice((*OTHER_FORMATS, "TIFF", "TIFF"))
-    return file_of(make_pixels(random, random.choice(OTHER_FORMATS[name])), name, sizes=[(1, 1)])  # for an icon
+    pixels = make_pixels(random, random.choice(OTHER_FORMATS[name]))
+    return file_of(pixels, name, sizes=[pixels.size])  # for an icon
 
 
 def make_stream(random: Random) -> bytes:
