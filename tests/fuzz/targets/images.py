@@ -108,7 +108,7 @@ def make_own_image(random: Random) -> bytes:
         return make_image(random)
     name = random.choice((*OTHER_FORMATS, "TIFF", "TIFF"))
     pixels = make_pixels(random, random.choice(OTHER_FORMATS[name]))
-    return file_of(pixels, name, sizes=[pixels.size])  # for an icon
+    return file_of(pixels.resize((16, 16)) if name == "ICO" else pixels, name)
 
 
 def make_stream(random: Random) -> bytes:

@@ -45,7 +45,7 @@ def test_two_rounds(bench: Bench) -> None:
     trained = rounds.calls("TrainClient")
     assert sorted(request["batch"]["batch"] for request in trained) == [0, 0, 1, 1, 2, 2]
     assert {"run_id": "r", "round": 1, "batch": {"batch": 0}, "deadline": 1_700_000_600, "attempt": 0} in trained
-    assert rounds.calls("AggregateTile")[0] == {"run_id": "r", "round": 1, "tile": 0}
+    assert {"run_id": "r", "round": 1, "tile": 0} in rounds.calls("AggregateTile")[:2]  # a round's tiles run at once
     assert rounds.calls("EvaluateModel") == [{"run_id": "r", "round": 1}, {"run_id": "r", "round": 2}]
 
 

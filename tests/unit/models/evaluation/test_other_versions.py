@@ -89,7 +89,7 @@ def test_lacking_and_removed_classes_count_as_wrong(
     tmp_path, monkeypatch, own, answers, labels, truth, accuracy, recall
 ):
     (tmp_path / keys.MODEL_FILE).touch()
-    monkeypatch.setattr("edgetrain.models.runtime.frozen.answers_of", lambda _, x, __: np.stack([*x]))
+    monkeypatch.setattr("edgetrain.models.runtime.frozen.answers_of", lambda _, x, *__, **___: np.stack([*x]))
     x = np.eye(len(own))[[*map(own.index, answers)]] - 500
     y = np.array([*map(labels.index, truth)])
     spec = make_spec(labels=labels)
