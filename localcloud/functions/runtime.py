@@ -9,10 +9,12 @@ compiles its client of Lambda's runtime API only on Linux, so that runtime has o
 
 import hashlib
 import platform
+import re
 import shutil
 import sys
 import threading
 import venv
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
@@ -23,11 +25,8 @@ from localcloud.errors import PackageMissing
 from localcloud.functions.content import appearing_whole
 from localcloud.runtimes import name_of_this_python
 
-#: boto3, the runtime client, and all their dependencies. A test compares the list with the packages' metadata.
-PACKAGES: Final = (
-    *("awslambdaric", "simplejson", "snapshot-restore-py"),
-    *("boto3", "botocore", "jmespath", "python-dateutil", "s3transfer", "tzdata", "urllib3"),
-)
+#: The runtime client and boto3. Functions also get the packages that the installed versions of these require.
+PACKAGES: Final = ("awslambdaric", "boto3")
 #: The main program of function processes. It is copied into the environment, which has no package of this project.
 BOOTSTRAP: Final = Path(__file__).with_name("bootstrap.py")
 #: Replaces awslambdaric's compiled module of the same name in the portable runtime.
@@ -90,16 +89,25 @@ def _fill(root: Path, files: set[Path]) -> None:
     shutil.copyfile(BOOTSTRAP, root / BOOTSTRAP.name)
 
 
-def _package_files() -> set[Path]:
-    """Return the top-level files and folders in site-packages that belong to `PACKAGES`."""
-    paths = set()
-    for package in PACKAGES:
+def find_distributions(packages: Iterable[str] = PACKAGES) -> Iterator[metadata.Distribution]:
+    """Yield the installed packages of these names, and all that they always require. Some may repeat."""
+    for package in packages:
         try:
             distribution = metadata.distribution(package)
         except metadata.PackageNotFoundError as error:
             raise PackageMissing(
                 f"Lambda functions need the package {package}, which is not installed", f"pip install {package}"
             ) from error
+        yield distribution
+        # A requirement begins with its package's name, and has any condition after a semicolon.
+        required = (text for text in distribution.requires or () if ";" not in text)
+        yield from find_distributions(re.split(r"[^\w.-]", text)[0] for text in required)
+
+
+def _package_files() -> set[Path]:
+    """Return the top-level files and folders in site-packages that belong to `find_distributions`."""
+    paths = set()
+    for distribution in find_distributions():
         # `..` leads to a package's scripts, outside site-packages, and `__pycache__` is shared with other packages.
         tops = {file.parts[0] for file in distribution.files or ()} - {"..", "__pycache__"}
         paths |= {Path(str(distribution.locate_file(top))).absolute() for top in tops}

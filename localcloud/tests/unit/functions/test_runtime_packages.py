@@ -9,7 +9,7 @@ from importlib import metadata
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from localcloud.functions.runtime import BOOTSTRAP, PACKAGES
+from localcloud.functions.runtime import BOOTSTRAP, find_distributions
 
 
 def needed(*packages: str) -> set[str]:
@@ -23,7 +23,7 @@ def needed(*packages: str) -> set[str]:
 
 
 def test_the_list_is_complete_and_no_longer_than_that() -> None:
-    assert set(PACKAGES) == needed("awslambdaric", "boto3")
+    assert {canonicalize_name(one.name) for one in find_distributions()} == needed("awslambdaric", "boto3")
 
 
 def test_the_bootstrap_imports_the_standard_library_and_the_runtime_client() -> None:
