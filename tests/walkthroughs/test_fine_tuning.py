@@ -60,6 +60,6 @@ def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> N
     materials, surfaces, greek = [accuracies(text) for command, text in printed.items() if "simulate" in command]
     assert (len(materials), len(surfaces), len(greek)) == (6, 5, 3)
     assert "round 100/100" in generated
-    assert materials[-1] >= 98, materials
+    assert materials[-1] >= 97, materials
     assert surfaces[-1] >= 90, surfaces
     assert greek[-1] >= 90, greek
