@@ -26,6 +26,7 @@ from PIL.PngImagePlugin import PngImageFile
 from edgetrain import limits
 from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.pillow_limit import allow_photographs
 from edgetrain.inputs.images.structure import JPEG, PNG, Essence, damaged, essence, media_type
 
 __all__ = [
@@ -235,7 +236,7 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
         return
     try:
         with (
-            _allow_photographs(),
+            allow_photographs(),
             _CountedReads(io.FileIO(file) if isinstance(file, Path) else io.BytesIO(file.body)) as source,
         ):
             try:
@@ -250,17 +251,6 @@ def _open_file(file: ImageFile) -> Iterator[Image.Image]:
                 yield image
     except (OSError, ValueError) as error:
         raise _undecodable(error) from error
-
-
-@contextmanager
-def _allow_photographs() -> Iterator[None]:
-    """Set Pillow's own limit to ours in a block. It also covers images within a file, such as those of an icon."""
-    usual = Image.MAX_IMAGE_PIXELS
-    Image.MAX_IMAGE_PIXELS = limits.PHOTOGRAPH_PIXELS
-    try:
-        yield
-    finally:
-        Image.MAX_IMAGE_PIXELS = usual
 
 
 class _CountedReads(io.BufferedReader):
@@ -408,7 +398,7 @@ def open_image(source: Essence) -> Image.Image:
         PictureInvalid: it is damaged.
     """
     try:
-        with _allow_photographs(), _ignore_pillow_warnings():
+        with allow_photographs(), _ignore_pillow_warnings():
             image = READERS[source.media_type](io.BytesIO(source.body))
     except Exception as error:  # a damaged file can make Pillow's readers raise anything
         raise _undecodable(error) from error
