@@ -61,7 +61,7 @@ def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) ->
     scores = _compute_output(graph, spec, forest, partial(read_encoded_feature, graph, x))
     graph.add_output(output, scores, np.float32, [objective.labels])
     body = graph.serialise("edgetrain")
-    check_encoded_graph(body, spec, _load(frozen), forest)
+    check_encoded_graph(body, spec, _load(frozen, spec), forest)
     return body
 
 
@@ -74,7 +74,7 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
     Raises:
         ProgramInvalid: it would not run, or give other results.
     """
-    reference = _load(frozen)
+    reference = _load(frozen, spec)
     inputs = list_inputs(columns)
     # A part is the answer of one head, or the whole output if the model has no heads. `outputs` has the ONNX name of
     # each thing that a part gives, such as its class and its probabilities.
@@ -131,6 +131,6 @@ def _read_forest(spec: TaskSpec, weights: Mapping[str, Array]) -> Forest:
     return Forest.read(weights, list_features(spec), Objective(spec).outputs)
 
 
-def _load(frozen: bytes) -> FrozenModel:
+def _load(frozen: bytes, spec: TaskSpec) -> FrozenModel:
     with quiet():  # LiteRT prints a greeting
-        return FrozenModel(frozen)
+        return FrozenModel(frozen, in_place=spec.is_standalone)
