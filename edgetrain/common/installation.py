@@ -13,8 +13,6 @@ from collections.abc import Iterable, Iterator
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Final, NamedTuple
-from urllib.parse import urlsplit
-from urllib.request import url2pathname
 
 from edgetrain import __version__
 from edgetrain.errors import VersionNotSupported
@@ -94,7 +92,7 @@ def install_command() -> str:
         return f"pip install '{NAME} @ {version['vcs']}+{url}@{version['commit_id']}'"
     if not url.startswith("file:"):
         return f"pip install '{NAME} @ {url}'"
-    path = Path(url2pathname(urlsplit(url).path))
+    path = Path.from_uri(url)
     wanted = shlex.quote(str(path))
     if not origin.get("dir_info", {}).get("editable"):
         return f"pip install {wanted}"

@@ -256,7 +256,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
         client_learning_rate=get_client_rate(run, cohort),
         server_learning_rate=get_server_rate(run, cohort),
         state=closed.state,
-        updates=tuple(UpdateDocument(**entry.model_dump()) for entry in closed.updates),
+        updates=tuple(UpdateDocument.model_validate(entry, from_attributes=True) for entry in closed.updates),
         refused=tuple(
             RefusedDocument(client=refusal.client, error=refusal.error, message=refusal.message, kind=refusal.kind)
             for refusal in summary.refused

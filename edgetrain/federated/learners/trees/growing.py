@@ -300,6 +300,12 @@ class Grower:
         place = np.append(np.arange(len(within)), turned)
         left = np.concatenate([left, left[turned] + by_bin[last[turned]]])
         right = whole.take(place, 0) - left
+        # Only candidates with enough examples on both sides are scored. In small leaves, these are few.
+        large = np.flatnonzero(np.minimum(left[:, 0], right[:, 0]) >= min_examples)
+        up_to_bin = left[: len(within)]
+        place = place.take(large)
+        left = left.take(large, 0)
+        right = right.take(large, 0)
         gain = newton.compute_gains(left) + newton.compute_gains(right) - newton.compute_gains(totals)[histogram[place]]
         filled = np.bincount(histogram[by_bin[:, 0] > 0], minlength=len(begins))
         # `freedom` is a histogram's number of occupied categories beyond two, and 0 for numbers.
@@ -311,13 +317,13 @@ class Grower:
         else:
             # The evidence needs divisions that were chosen without looking at the gradients. The order of categories
             # was chosen by them, so each category is only tested by itself against all others.
-            side = np.where(is_category[:, None], by_bin, left[: len(within)])
+            side = np.where(is_category[:, None], by_bin, up_to_bin)
             fair = np.flatnonzero(np.minimum(side[:, 0], whole[:, 0] - side[:, 0]) >= min_examples)
             squares = np.take_along_axis(by_leaf[:, 3::3], plan.scores, 1).take(leaf[fair], 0)
             excess = measure_excess(side.take(fair, 0), whole.take(fair, 0), squares, histogram[fair])
             evidence = add_evidence(self.evidence, excess, self.settings.version)
             merit = self._compute_merits(by_leaf, noise, compute_doubt(evidence), leaf[place], gain, freedom[place])
-        allowed = np.flatnonzero((merit > 0) & (np.minimum(left[:, 0], right[:, 0]) >= min_examples))
+        allowed = np.flatnonzero(merit > 0)
         # `best` then has the position among the candidates of each leaf's winner.
         merit *= 1 - RANDOMNESS * draw_uniform(self.step, "splits", len(plan.bins))[histogram[place]]
         best = allowed[_find_largest(merit[allowed], leaf[place[allowed]], len(by_leaf))]
@@ -333,7 +339,7 @@ class Grower:
             feature[cut],
             plan.edges[cut],
             # This is `missing_right`. A candidate beyond the first `len(within)` is a turned one, whose gaps go left.
-            np.where(has_missing[cut], best < len(within), right_is_larger) & ~is_category[cut],
+            np.where(has_missing[cut], large[best] < len(within), right_is_larger) & ~is_category[cut],
             goes_right & is_category[cut, None],
             np.maximum(gain[best], 0),
             np.stack([left[best], right[best]], axis=1),

@@ -206,4 +206,6 @@ def _make_scales(*scales: Array) -> Scales:
 
 def _round_terms(terms: Float64) -> Int64:
     """Return terms as clipped integers, in steps of 1 / `UNIT`."""
-    return np.asarray(np.rint(np.clip(terms * UNIT, -MAX_TERM, MAX_TERM)), np.int64)
+    scaled = terms * UNIT
+    np.clip(scaled, -MAX_TERM, MAX_TERM, out=scaled)
+    return np.rint(scaled, out=scaled).astype(np.int64)

@@ -14,7 +14,7 @@ their lower and upper edges, and the number of values up to each upper edge.
 """
 
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, lru_cache
 from typing import Final
 
 import numpy as np
@@ -50,16 +50,18 @@ def is_counting(round_number: int) -> bool:
 
 def make_first_grid(features: Sequence[Feature], cells: int) -> Float32:
     """Return [features, cells]. Half of the edges cover all of float32, and the others are around the mean."""
+    rows = [_make_first_row(one.mean, one.deviation, cells) for one in features]
+    return np.array(rows, np.float32).reshape(-1, cells)
+
+
+@lru_cache(maxsize=1024)
+def _make_first_row(mean: float, deviation: float, cells: int) -> Float32:
     # `places` is evenly spaced between -1 and 1. `wide` spreads it over all float32 numbers in their order, and `near`
     # stretches it to distances from the mean, in deviations.
     places = np.arange(1 - cells // 4, cells // 4) / (cells // 4)
     wide = _from_ranks((places * to_ranks(np.array([MAX_FLOAT], np.float32))).astype(np.int64))
     near = places / (1 - np.abs(places))
-    rows = {
-        (mean, deviation): _make_row(np.append(wide, mean + deviation * near), cells)
-        for mean, deviation in {(one.mean, one.deviation) for one in features}
-    }
-    return np.array([rows[one.mean, one.deviation] for one in features], np.float32).reshape(-1, cells)
+    return _make_row(np.append(wide, mean + deviation * near), cells)
 
 
 def count_cells(values: Float32, places: Sequence[int], grid: Float32) -> Int64:
