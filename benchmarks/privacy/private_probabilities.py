@@ -1,7 +1,7 @@
 """Measure whether generated tasks give true probabilities and means at epsilon 3 for single examples.
 
 The peer is scikit-learn's logistic or ridge regression on the pooled rows, without noise. FOLDER is `csv/` of
-https://github.com/vincentarelbundock/Rdatasets. The tables were listed before any was measured, and chose no setting.
+https://github.com/vincentarelbundock/Rdatasets. Each table was listed before it was measured, and chose no setting.
 """
 
 import argparse
@@ -44,6 +44,14 @@ CLASSES: Final = (
     Case("openintro/email", "spam", ("time",)),
     Case("survival/nwtco", "rel", ("seqno", "edrel", "in.subcohort")),
     Case("wooldridge/k401ksubs", "pira"),
+    Case("AER/DoctorVisits", "freepoor"),
+    Case("DAAG/headInjury", "clinically.important.brain.injury"),
+    Case("Ecdat/Benefits", "ui"),
+    Case("KMsurv/pneumon", "hospital", ("chldage", "agepn")),
+    Case("mlmRev/egsingle", "retained", ("schoolid", "childid")),
+    Case("modeldata/lending_club", "Class"),
+    Case("modeldata/wa_churn", "churn"),
+    Case("wooldridge/gpa2", "athlete"),
     Case("carData/WVS", "poverty"),
     Case("Ecdat/Cracker", "choice", ("id",)),
 )

@@ -314,8 +314,11 @@ class DpSgd(Contract):
             classes: The number of classes.
             is_linear: Whether the model has a single layer, whose weights have further to go.
         """
-        rate = 0.12 if is_linear else 0.04
-        return cls(clip_norm=1.0, server_learning_rate=rate, final=0.1, label_free_from=1 if classes == 2 else 31)
+        # Label-free rounds take shorter steps towards low risks, which a higher rate makes up for.
+        rate, label_free_from = (0.05, 1) if classes == 2 else (0.04, 31)
+        if is_linear:
+            rate = 0.12
+        return cls(clip_norm=1.0, server_learning_rate=rate, final=0.1, label_free_from=label_free_from)
 
     @classmethod
     def for_many_inputs(cls) -> Self:

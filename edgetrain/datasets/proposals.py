@@ -282,8 +282,8 @@ def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
     if knows_rows and not _lacks_rare_rows(survey):
         network = [network for network in networks if network.rows <= survey.rows][-1]
     if not knows_rows and survey.classes and not survey.columns.text_inputs:
-        # With bounded units, noise in the weights cannot make the model sure about an unusual row (ADR 96).
-        network = replace(network, activation="tanh")
+        # With noisy weights, ReLU is too sure about unusual rows, and tanh cannot reach very low risks (ADR 96).
+        network = replace(network, activation="elu")
     widths = [width for fewest, width in TEXT_WIDTHS.items() if fewest <= len(survey.classes)]
     if survey.columns.text_inputs and widths:
         # Among many classes, a word's gradient is small, and the usual epsilon would stifle it.

@@ -305,7 +305,7 @@ def test_two_runs_that_differ_in_their_seed_show_no_row_of_sites_with_a_budget(o
     bounds = dict.fromkeys(MEASURES, (0, 1000))
     file = deployment.sites.write_public_task("ward", label_column="ill", classes=["no", "yes"], bounds=bounds)
     # The attack needs units that only one row of a batch activates.
-    file.write_text(file.read_text().replace(", gaps=True", "").replace('"tanh"', '"relu"'))
+    file.write_text(file.read_text().replace(", gaps=True", "").replace('"elu"', '"relu"'))
     wards = {"one": table[:150], "two": table[150:]}
     attack = {"rounds": 1, "steps": 2, "learning_rate": 0.1, "optimizer": "sgd", "strategy": "fedavg"}
 

@@ -272,7 +272,7 @@ def test_the_network_grows_with_the_rows_unless_they_must_not_show(folder, rows,
     assert re.findall(r'Dense\((\d+), activation="relu"', source) == widths
     assert ("momentum=0.7" in source) == (len(widths) > 1)
     for_private_runs = task_source(survey, TaskOrigin(kind="public"))
-    assert re.findall(r'Dense\((\d+), activation="tanh"', for_private_runs) == ["32"]
+    assert re.findall(r'Dense\((\d+), activation="elu"', for_private_runs) == ["32"]
     assert "momentum" not in for_private_runs
     assert "FedSgd" not in for_private_runs
 
