@@ -1,11 +1,10 @@
 /** Editing boxes; sending and reviewing corrections. */
 
 import { expect, test } from "vitest";
-import { Api, type PendingCorrection } from "../src/api";
+import { Api } from "../src/api";
 import { dragged, type Grip, gripAt, MIN_SIDE, spanned, withEdge } from "../src/correction/geometry";
 import type { Box } from "../src/detection/boxes";
 import { Failure } from "../src/failures";
-import { pendingWords, sentWords } from "../src/page/words";
 
 const BOX: Box = { xmin: 0.2, ymin: 0.4, xmax: 0.6, ymax: 0.8 };
 const REACH = { x: 0.05, y: 0.05 };
@@ -44,8 +43,17 @@ test("a box is drawn from any corner, and has an area even at the image's edge",
 
 test("an edge moves to the typed position, within its limits", () => {
   expect(rounded(withEdge(BOX, "xmax", 0.9))).toEqual([0.2, 0.4, 0.9, 0.8]);
-  expect(rounded(withEdge(BOX, "xmax", 0.1))).toEqual([0.2, 0.4, 0.205, 0.8]);
   expect(rounded(withEdge(BOX, "ymin", -3))).toEqual([0.2, 0, 0.6, 0.8]);
+});
+
+test.each<[keyof Box, number, number[]]>([
+  ["xmin", 0.9, [0.9, 0.4, 1, 0.8]],
+  ["xmin", 0.6, [0.6, 0.4, 1, 0.8]],
+  ["xmin", 7, [1 - MIN_SIDE, 0.4, 1, 0.8]],
+  ["xmax", 0.1, [0, 0.4, 0.1, 0.8]],
+  ["ymax", 0, [0.2, 0, 0.6, MIN_SIDE]],
+])("%s typed as %d takes the opposite edge along", (edge, value, expected) => {
+  expect(rounded(withEdge(BOX, edge, value))).toEqual(expected);
 });
 
 // --- requests
@@ -55,6 +63,7 @@ const ROWS = [[3, 0.2, 0.4, 0.6, 0.8]];
 const shown = (id: string | undefined, status = "PENDING") => ({
   feedback: {
     id,
+    model_version: 7,
     width: 40,
     height: 30,
     objects: ROWS,
@@ -108,21 +117,28 @@ test("sends the image if the service no longer has it", async () => {
   expect(requests).toHaveLength(1);
 });
 
-test("yields pending corrections from all pages and tasks, without those reviewed in the meantime", async () => {
+test("lists pending corrections from all pages and tasks", async () => {
   const pages: Record<string, unknown> = {
-    "/feedback/objects": { feedback: [{ id: "a" }, { id: "b" }], next: "b" },
-    "/feedback/objects?next=b": { feedback: [], next: "c" },
-    "/feedback/objects?next=c": { feedback: [{ id: "d" }], next: null },
-    "/feedback/tools": { feedback: [{ id: "e" }], next: null },
-    "/feedback/objects/b": shown("b", "REJECTED"),
+    "/feedback/objects?limit=100": { feedback: [{ id: "a" }, { id: "b" }], next: "b" },
+    "/feedback/objects?limit=100&next=b": { feedback: [], next: "c" },
+    "/feedback/objects?limit=100&next=c": { feedback: [{ id: "d" }], next: null },
+    "/feedback/tools?limit=100": { feedback: [{ id: "e" }], next: null },
   };
-  const { api } = service((path) => Response.json(pages[path] ?? shown(path.split("/").at(-1))));
-  const seen: PendingCorrection[] = [];
-  for await (const correction of api.pendingCorrections(["objects", "tools"])) {
-    seen.push(correction);
+  const seen: string[] = [];
+  for await (const { task, id } of service((path) => Response.json(pages[path])).api.listPending([
+    "objects",
+    "tools",
+  ])) {
+    seen.push(`${task} ${id}`);
   }
-  expect(seen.map(({ task, id }) => `${task} ${id}`)).toEqual(["objects a", "objects d", "tools e"]);
-  expect(seen[0]?.boxes).toEqual(BOXES);
+  expect(seen).toEqual(["objects a", "objects b", "objects d", "tools e"]);
+});
+
+test("fetches a correction only while it waits for review", async () => {
+  const fetched = (answer: () => Response) => service(answer).api.pendingCorrection({ task: "objects", id: "a" });
+  expect(await fetched(() => Response.json(shown("a")))).toMatchObject({ id: "a", version: 7, boxes: BOXES });
+  expect(await kindOf(fetched(() => Response.json(shown("a", "REJECTED"))))).toBe("already-reviewed");
+  expect(await kindOf(fetched(problem(404)))).toBe("feedback-gone");
 });
 
 test.each([
@@ -132,9 +148,9 @@ test.each([
   [503, "busy"],
 ])("a review that fails with status %i", async (status, kind) => {
   const { api, requests } = service(problem(status));
-  const pending = { task: "objects", id: "a" } as PendingCorrection;
-  expect(await kindOf(api.review(pending, "accept", BOXES))).toBe(kind);
-  expect(await kindOf(api.review(pending, "reject", null))).toBe(kind);
+  const pending = { kind: "review", task: "objects", id: "a", isReady: true } as const;
+  expect(await kindOf(api.review({ ...pending, decision: "accept", boxes: BOXES }))).toBe(kind);
+  expect(await kindOf(api.review({ ...pending, decision: "reject", boxes: null }))).toBe(kind);
   expect(requests).toEqual([
     ["/feedback/objects/a/review", { decision: "accept", objects: ROWS }],
     ["/feedback/objects/a/review", { decision: "reject" }],
@@ -143,17 +159,4 @@ test.each([
 
 test("reports a missing permission to contribute", async () => {
   expect(await kindOf(service(problem(403)).api.correct(CORRECTION, null, file))).toBe("not-a-contributor");
-});
-
-test("describes corrections", () => {
-  expect(sentWords("PENDING", "objects")).toMatch(/^Thank you\..* used for training/);
-  expect(sentWords("PENDING", "coco")).toMatch(/^Thank you\..* does not learn from it/);
-  expect(sentWords("REJECTED", "coco")).toBe("The same correction was sent before, and rejected.");
-  const pending = {
-    source: "device:pi-7",
-    sent: "2026-01-02T12:00:00+00:00",
-    boxes: BOXES,
-  } as unknown as PendingCorrection;
-  expect(pendingWords(pending)).toBe("Sent by a device on 2 January 2026: 1 box.");
-  expect(pendingWords({ ...pending, source: "person", boxes: [] })).toMatch(/^Sent by a person .*: no objects\.$/);
 });

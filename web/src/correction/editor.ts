@@ -21,13 +21,20 @@ export class Editor {
   #labels: readonly string[] = [];
   #chosen = -1;
 
-  /** `overlay` covers the image, `panel` is next to it. */
-  constructor(overlay: HTMLElement, panel: HTMLElement) {
+  /** `overlay` covers the image, `panel` is next to it. `changed` is called after each change by the user. */
+  constructor(
+    private readonly overlay: HTMLElement,
+    private readonly panel: HTMLElement,
+    private readonly changed: () => void,
+  ) {
     const hint = document.createElement("p");
     hint.className = "hint";
     hint.textContent = HINT;
     this.#nothing.textContent = "No boxes: the image has no objects that the model knows.";
-    panel.append(hint, this.#nothing);
+    const buttons = document.createElement("div");
+    buttons.className = "actions";
+    buttons.append(this.#add, this.#clear);
+    panel.append(buttons, this.#nothing);
     const edits = {
       choose: (index: number) => this.#choose(index),
       reshape: (index: number, box: Box) => this.#change(index, box),
@@ -37,10 +44,7 @@ export class Editor {
     };
     this.#overlay = new Overlay(overlay, edits);
     this.#rows = new Rows(panel, edits);
-    const buttons = document.createElement("div");
-    buttons.className = "actions";
-    buttons.append(this.#add, this.#clear);
-    panel.append(buttons);
+    panel.append(hint);
     this.#add.type = this.#clear.type = "button";
     this.#add.textContent = "Add a box";
     this.#clear.textContent = "Nothing here";
@@ -51,8 +55,7 @@ export class Editor {
       }
     });
     this.#clear.addEventListener("click", () => {
-      this.#boxes = [];
-      this.#show();
+      this.#edit([]);
       this.#add.focus(); // this button is disabled now
     });
   }
@@ -61,30 +64,42 @@ export class Editor {
     return this.#boxes;
   }
 
+  /** While it is locked, the boxes cannot be changed. */
+  get isLocked(): boolean {
+    return this.panel.inert;
+  }
+
+  set isLocked(isLocked: boolean) {
+    this.panel.inert = isLocked;
+    this.overlay.inert = isLocked;
+    this.#overlay.letGo();
+  }
+
   start(boxes: readonly LabelledBox[], labels: readonly string[]): void {
+    this.isLocked = false;
     this.#boxes = boxes;
     this.#labels = labels;
     this.#chosen = boxes.length === 1 ? 0 : -1;
     this.#rows.clear();
     this.#show();
+    this.panel.scrollTop = 0;
   }
 
   #choose(index: number): void {
     if (index !== this.#chosen) {
       this.#chosen = index;
       this.#show();
+      this.#rows.reveal(index);
     }
   }
 
   #change(index: number, change: Partial<LabelledBox>): void {
-    this.#boxes = this.#boxes.map((box, at) => (at === index ? { ...box, ...change } : box));
-    this.#show();
+    this.#edit(this.#boxes.map((box, at) => (at === index ? { ...box, ...change } : box)));
   }
 
   #remove(index: number): void {
-    this.#boxes = this.#boxes.filter((_, at) => at !== index);
-    this.#chosen = Math.min(index, this.#boxes.length - 1);
-    this.#show();
+    this.#chosen = Math.min(index, this.#boxes.length - 2);
+    this.#edit(this.#boxes.filter((_, at) => at !== index));
     if (this.#boxes.length === 0) {
       this.#add.focus();
     } else {
@@ -101,10 +116,15 @@ export class Editor {
       return null;
     }
     const label = this.#boxes[this.#chosen]?.label ?? this.#boxes.at(-1)?.label ?? 0;
-    this.#boxes = [...this.#boxes, { ...box, label }];
-    this.#chosen = this.#boxes.length - 1;
-    this.#show();
+    this.#chosen = this.#boxes.length;
+    this.#edit([...this.#boxes, { ...box, label }]);
     return this.#chosen;
+  }
+
+  #edit(boxes: readonly LabelledBox[]): void {
+    this.#boxes = boxes;
+    this.#show();
+    this.changed();
   }
 
   #show(): void {

@@ -68,15 +68,16 @@ function span(one: number, other: number): [number, number] {
   return [low, between(Math.max(one, other), low + MIN_SIDE, 1)];
 }
 
-/** Move one edge of a box, at most up to the opposite edge. */
+const OPPOSITE = { xmin: "xmax", ymin: "ymax", xmax: "xmin", ymax: "ymin" } as const;
+
+/** Move one edge of a box. If it passes the opposite edge, that one follows, at its former distance if there is room. */
 export function withEdge(box: Box, edge: keyof Box, value: number): Box {
-  const [low, high] = {
-    xmin: [0, box.xmax - MIN_SIDE],
-    ymin: [0, box.ymax - MIN_SIDE],
-    xmax: [box.xmin + MIN_SIDE, 1],
-    ymax: [box.ymin + MIN_SIDE, 1],
-  }[edge] as [number, number];
-  return { ...box, [edge]: between(value, low, high) };
+  const opposite = OPPOSITE[edge];
+  const isLow = edge === "xmin" || edge === "ymin";
+  const at = isLow ? between(value, 0, 1 - MIN_SIDE) : between(value, MIN_SIDE, 1);
+  const side = isLow ? box[opposite] - at : at - box[opposite];
+  const followed = between(at + box[opposite] - box[edge], 0, 1);
+  return { ...box, [edge]: at, [opposite]: side < MIN_SIDE / 2 ? followed : box[opposite] };
 }
 
 function between(value: number, low: number, high: number): number {

@@ -42,9 +42,7 @@ export class Overlay {
     host.addEventListener("pointerdown", (event) => this.#down(event));
     host.addEventListener("pointermove", (event) => this.#follow?.(this.#point(event)));
     for (const end of ["pointerup", "pointercancel"] as const) {
-      host.addEventListener(end, () => {
-        this.#follow = null;
-      });
+      host.addEventListener(end, () => this.letGo());
     }
     host.addEventListener("keydown", (event) => this.#key(event));
     host.addEventListener("focusin", (event) => {
@@ -80,7 +78,12 @@ export class Overlay {
   }
 
   focus(index: number): void {
-    this.#buttons[index]?.focus();
+    this.#buttons[index]?.focus({ preventScroll: true });
+  }
+
+  /** Stop following the pointer that is pressed. */
+  letGo(): void {
+    this.#follow = null;
   }
 
   #newButton(): HTMLButtonElement {

@@ -34,9 +34,11 @@ export class Rows {
   #rows: Row[] = [];
   #chosen: LabelledBox | undefined;
   #index = -1;
+  /** The selected box before the user began to type a number. Its first digit alone must not move another edge. */
+  #beforeTyping: LabelledBox | undefined;
 
   constructor(
-    host: HTMLElement,
+    private readonly host: HTMLElement,
     private readonly edits: RowEdits,
   ) {
     this.#list.className = "things";
@@ -59,6 +61,9 @@ export class Rows {
       row.item.classList.toggle("chosen", index === chosen);
     }
     this.#list.hidden = boxes.length === 0;
+    if (chosen !== this.#index) {
+      this.#beforeTyping = undefined;
+    }
     this.#chosen = boxes[chosen];
     this.#index = chosen;
     this.#edges.hidden = this.#chosen === undefined;
@@ -73,11 +78,21 @@ export class Rows {
   /** Remove all rows, because another model has other labels. */
   clear(): void {
     this.#rows = [];
+    this.#beforeTyping = undefined;
     this.#list.replaceChildren();
   }
 
   focus(index: number): void {
     this.#rows[index]?.select.focus();
+  }
+
+  /** Scroll the list to a row. The page itself stays, because a finger may be on the image. */
+  reveal(index: number): void {
+    const row = this.#rows[index]?.item.getBoundingClientRect();
+    const host = this.host.getBoundingClientRect();
+    if (row !== undefined) {
+      this.host.scrollTop += Math.min(row.top - host.top, 0) + Math.max(row.bottom - host.bottom, 0);
+    }
   }
 
   #newRow(labels: readonly string[]): Row {
@@ -112,11 +127,13 @@ export class Rows {
     input.max = "100";
     input.addEventListener("input", () => {
       if (this.#chosen !== undefined && input.value !== "") {
-        this.edits.reshape(this.#index, withEdge(this.#chosen, edge, input.valueAsNumber / 100));
+        this.#beforeTyping ??= this.#chosen;
+        this.edits.reshape(this.#index, withEdge(this.#beforeTyping, edge, input.valueAsNumber / 100));
       }
     });
     // While the user types, the input keeps the typed number. Afterwards it shows the box's edge again.
     input.addEventListener("blur", () => {
+      this.#beforeTyping = undefined;
       input.value = this.#chosen === undefined ? "" : String(Math.round(this.#chosen[edge] * 100));
     });
     this.#inputs.set(edge, input);

@@ -1,6 +1,7 @@
 /** The stage: empty, the camera's live image, or an image with boxes. */
 
-import type { Detection } from "../detection/boxes";
+import type { LabelledBox } from "../correction/geometry";
+import type { Box, Detection } from "../detection/boxes";
 import type { PreparedImage } from "../image";
 import { placeLabels } from "./labels";
 import { nameOf, percent } from "./words";
@@ -27,11 +28,14 @@ export function colourOf(label: number): string {
 
 export class Stage {
   readonly video: HTMLVideoElement;
+  /** False while a dropped file must not replace the image. */
+  takesDrops = true;
   readonly #frame: HTMLElement;
   readonly #empty: HTMLElement;
   readonly #image: HTMLImageElement;
   readonly #boxes: HTMLElement;
-  #shown: readonly Detection[] = [];
+  #shown: readonly Box[] = [];
+  #showsCorrection = false;
   #address: string | null = null;
 
   /** `frame` contains `.empty`, a video, an image and `.boxes`. */
@@ -41,7 +45,7 @@ export class Stage {
     this.#empty = child(frame, ".empty", HTMLElement);
     this.#image = child(frame, "img", HTMLImageElement);
     this.#boxes = child(frame, ".boxes", HTMLElement);
-    new ResizeObserver(() => this.#placeNames()).observe(this.#frame);
+    new ResizeObserver(() => this.#placeNames()).observe(this.#boxes);
     this.video.addEventListener("resize", () => this.#shape(this.video.videoWidth, this.video.videoHeight));
     this.#frame.addEventListener("dragover", (event) => {
       event.preventDefault();
@@ -52,10 +56,19 @@ export class Stage {
       event.preventDefault();
       delete this.#frame.dataset["drop"];
       const file = event.dataTransfer?.files[0];
-      if (file !== undefined) {
+      if (file !== undefined && this.takesDrops) {
         dropped(file);
       }
     });
+  }
+
+  get isEmpty(): boolean {
+    return this.#frame.dataset["shows"] === "nothing";
+  }
+
+  /** True if the boxes are a person's, and not a model's. */
+  get showsCorrection(): boolean {
+    return this.#showsCorrection;
   }
 
   showNothing(): void {
@@ -89,10 +102,20 @@ export class Stage {
     }
   }
 
-  /**
-   * Draw boxes over the image; the best one comes first. Boxes scale with the image, only their names have to be moved.
-   */
+  /** Draw a model's boxes over the image; the best one comes first. */
   draw(shown: readonly Detection[], labels: readonly string[]): void {
+    this.#showsCorrection = false;
+    this.#draw(shown, ({ label, score }) => `${nameOf(label, labels)} ${percent(score)}`);
+  }
+
+  /** Draw a person's boxes over the image. */
+  drawCorrection(shown: readonly LabelledBox[], labels: readonly string[]): void {
+    this.#showsCorrection = true;
+    this.#draw(shown, ({ label }) => nameOf(label, labels));
+  }
+
+  /** Boxes scale with the image, only their names have to be moved. */
+  #draw<T extends LabelledBox>(shown: readonly T[], captionOf: (box: T) => string): void {
     this.#shown = shown;
     const boxes = shown.map((detection) => {
       const box = part("box", detection.label);
@@ -104,7 +127,7 @@ export class Stage {
     });
     const names = shown.map((detection) => {
       const name = part("name", detection.label);
-      name.textContent = `${nameOf(detection.label, labels)} ${percent(detection.score)}`;
+      name.textContent = captionOf(detection);
       return name;
     });
     // The best one is drawn last, so it is on top.
@@ -130,6 +153,7 @@ export class Stage {
     this.#image.hidden = what !== "image";
     this.#boxes.replaceChildren();
     this.#shown = [];
+    this.#showsCorrection = false;
   }
 
   #shape(width: number, height: number): void {
