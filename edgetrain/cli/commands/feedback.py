@@ -37,7 +37,9 @@ class Wanted(StrEnum):
     ALL = "all"
 
 
-Task = Annotated[str, typer.Option("--task", help="The task whose detections were corrected.")]
+Task = Annotated[
+    str | None, typer.Option("--task", help="The task whose detections were corrected.", show_default="all tasks")
+]
 Id = Annotated[
     str, typer.Argument(metavar="ID", help="The feedback's id (`edgetrain feedback list`).", show_default=False)
 ]
@@ -50,7 +52,7 @@ Ids = Annotated[
 @group.command("list")
 def list_(
     *,
-    task: Task = "objects",
+    task: Task = None,
     status: Annotated[Wanted, typer.Option(help="Status of the feedback to list.")] = Wanted.PENDING,
     deployment: "Deployment",
     as_json: bool,
@@ -62,17 +64,18 @@ def list_(
     if as_json:
         console.emit(FeedbackListDocument(feedback=feedback_list))
     elif feedback_list:
-        _print_table(feedback_list)
+        _print_table(feedback_list, with_task=task is None)
     else:
         which = "" if status is Wanted.ALL else f" {status}"
-        console.note(f"There is no{which} feedback for task {task}.")
+        where = "any task" if task is None else f"task {task}"
+        console.note(f"There is no{which} feedback for {where}.")
 
 
 @group.command()
 def show(
     feedback_id: Id,
     *,
-    task: Task = "objects",
+    task: Task = None,
     out: Annotated[
         Path | None,
         typer.Option("--out", help="File for the image with boxes (default: feedback/ID.jpg).", show_default=False),
@@ -96,7 +99,7 @@ def show(
     if as_json:
         console.emit(FeedbackShownDocument(feedback=document, labels=shown.labels, out=str(file.absolute())))
         return
-    _print_table([document])
+    _print_table([document], with_task=task is None)
     # A box's edges are fractions of the image's width and height. `SIDES` has their headings: left, top, right, bottom.
     if document.objects:
         rows = [
@@ -111,7 +114,7 @@ def show(
 def accept(
     ids: Ids,
     *,
-    task: Task = "objects",
+    task: Task = None,
     boxes: Annotated[
         Path | None,
         typer.Option(
@@ -136,7 +139,7 @@ def accept(
 def reject(
     ids: Ids,
     *,
-    task: Task = "objects",
+    task: Task = None,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
@@ -148,7 +151,7 @@ def reject(
 def delete(
     ids: Ids,
     *,
-    task: Task = "objects",
+    task: Task = None,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
@@ -171,10 +174,14 @@ def _report(decided: "Iterator[FeedbackDocument]", as_json: bool, outcome: str |
         console.result(f"{row.id} is {outcome or row.status.lower()}: {_labels_of(row)}")
 
 
-def _print_table(feedback_list: "Sequence[FeedbackDocument]") -> None:
+def _print_table(feedback_list: "Sequence[FeedbackDocument]", *, with_task: bool) -> None:
     """Print a row for each image. The column `by` shows its sender: `person`, or `device:ID`."""
-    rows = [(row.id, row.status.lower(), row.created_at, row.source, _labels_of(row)) for row in feedback_list]
-    console.table(("id", "status", "sent", "by", "objects"), rows)
+    headings = ("id", "status", "sent", "by", "objects", "task")
+    rows = [
+        (row.id, row.status.lower(), row.created_at, row.source, _labels_of(row), row.task) for row in feedback_list
+    ]
+    count = len(headings) if with_task else len(headings) - 1
+    console.table(headings[:count], [row[:count] for row in rows])
 
 
 def _labels_of(feedback: "FeedbackDocument") -> str:

@@ -1,11 +1,11 @@
 """`Deployment.feedback`: corrected images, and their review.
 
-`objects`, the default task, is the pretrained detector of a deployment. `word_for_python` rewrites the commands in
-messages as Python calls. The methods import what they need when they are called, so that creating a `Deployment` does
-not load those modules.
+`word_for_python` rewrites the commands in messages as Python calls. The methods import what they need when they are
+called, so that creating a `Deployment` does not load those modules.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from edgetrain.common.text.paths import from_home
-from edgetrain.errors import UsageError
+from edgetrain.errors import FeedbackNotFound, UsageError
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Decision, FeedbackStatus, ObjectRow
+    from edgetrain.contracts import Feedback as FeedbackRow
     from edgetrain.sdk.feedback.documents import FeedbackDocument
     from edgetrain.server.state.central.feedback import FeedbackStore
 
@@ -62,39 +63,37 @@ class Feedback:
         self._session = session
 
     def list(
-        self, task: str | Path = "objects", *, status: Literal["pending", "accepted", "rejected", "all"] = "pending"
+        self, task: str | Path | None = None, *, status: Literal["pending", "accepted", "rejected", "all"] = "pending"
     ) -> "Sequence[FeedbackDocument]":
         """Return the feedback with this status, oldest first.
 
         Args:
-            task: The name or file of the task whose detections were corrected.
+            task: The name or file of the task whose detections were corrected. By default, all tasks.
             status: `pending`, `accepted`, `rejected`, or `all`.
         """
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
         if status not in STATUSES:
             raise UsageError(f"status is {status!r}: expected one of {', '.join(STATUSES)}")
-        name = self._resolve_task_name(task)
-        rows = sorted(self._store.rows(name, STATUSES[status]), key=lambda row: (row.created_at, row.id))
-        return tuple(map(FeedbackDocument.of, rows))
+        rows = (row for name in self._list_tasks(task) for row in self._store.rows(name, STATUSES[status]))
+        return tuple(map(FeedbackDocument.of, sorted(rows, key=lambda row: (row.created_at, row.id))))
 
-    def show(self, feedback_id: str, task: str | Path = "objects") -> CorrectedImage:
+    def show(self, feedback_id: str, task: str | Path | None = None) -> CorrectedImage:
         """Return one feedback with its image. Rejected feedback has none, and raises `FeedbackNotFound`.
 
         Args:
             feedback_id: Its `id`, as `list` returns it.
-            task: The task's name or file.
+            task: The task's name or file. By default, the id is looked up in all tasks.
         """
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
-        name = self._resolve_task_name(task)
-        row = self._store.get(name, feedback_id)
+        row = self._find(feedback_id, task)
         return CorrectedImage(FeedbackDocument.of(row), row.labels, self._store.image(row))
 
     def accept(
         self,
         feedback_id: str,
-        task: str | Path = "objects",
+        task: str | Path | None = None,
         *,
         boxes: Sequence[Sequence[Any]] | str | Path | None = None,
     ) -> "FeedbackDocument":
@@ -102,7 +101,7 @@ class Feedback:
 
         Args:
             feedback_id: Its `id`.
-            task: The task's name or file.
+            task: The task's name or file. By default, the id is looked up in all tasks.
             boxes: The boxes to train on instead: rows `[class or label, xmin, ymin, xmax, ymax]`,
                 or a JSON file with them. Edges are fractions of the upright image's width and height.
 
@@ -112,44 +111,44 @@ class Feedback:
         """
         from edgetrain.sdk.feedback.access import parse_boxes, read_boxes
 
-        name = self._resolve_task_name(task)
+        row = self._find(feedback_id, task)
         objects = None
         if boxes is not None:
             # A box may name its class, so the classes that were stored with the feedback are needed.
-            labels = self._store.get(name, feedback_id).labels
+            labels = row.labels
             objects = (
                 read_boxes(from_home(boxes), labels) if isinstance(boxes, str | Path) else parse_boxes(boxes, labels)
             )
-        return self._review(name, feedback_id, "ACCEPTED", objects)
+        return self._review(row.task, feedback_id, "ACCEPTED", objects)
 
-    def reject(self, feedback_id: str, task: str | Path = "objects") -> "FeedbackDocument":
+    def reject(self, feedback_id: str, task: str | Path | None = None) -> "FeedbackDocument":
         """Reject feedback, so that no training uses it. This deletes its image, and cannot be undone.
 
         Args:
             feedback_id: Its `id`.
-            task: The task's name or file.
+            task: The task's name or file. By default, the id is looked up in all tasks.
 
         Raises:
             FeedbackReviewed: It was accepted before.
         """
-        return self._review(self._resolve_task_name(task), feedback_id, "REJECTED", None)
+        return self._review(self._find(feedback_id, task).task, feedback_id, "REJECTED", None)
 
-    def delete(self, feedback_id: str, task: str | Path = "objects") -> "FeedbackDocument":
+    def delete(self, feedback_id: str, task: str | Path | None = None) -> "FeedbackDocument":
         """Delete feedback with all S3 versions of its image, and return what it was. This cannot be undone.
 
         A data set that a training has made from it keeps its own copy until it is pruned.
 
         Args:
             feedback_id: Its `id`.
-            task: The task's name or file.
+            task: The task's name or file. By default, the id is looked up in all tasks.
 
         Raises:
             FeedbackNotFound: There is none with this id.
         """
         from edgetrain.sdk.feedback.documents import FeedbackDocument
 
-        name = self._resolve_task_name(task)
-        return FeedbackDocument.of(self._store.delete(name, feedback_id))
+        row = self._find(feedback_id, task)
+        return FeedbackDocument.of(self._store.delete(row.task, row.id))
 
     def _review(
         self, task: str, feedback_id: str, status: "Decision", objects: "tuple[ObjectRow, ...] | None"
@@ -159,6 +158,24 @@ class Feedback:
 
         now = datetime.now(UTC).isoformat(timespec="seconds")
         return FeedbackDocument.of(self._store.review(task, feedback_id, status, objects=objects, reviewed_at=now))
+
+    def _find(self, feedback_id: str, task: str | Path | None) -> "FeedbackRow":
+        """Return the row with this id. An id is a hash that includes the task, so no two tasks have the same."""
+        names = self._list_tasks(task)
+        for name in names:
+            with suppress(FeedbackNotFound):
+                return self._store.get(name, feedback_id)
+        searched = "any task" if task is None else f"task {names[0]}"
+        raise FeedbackNotFound(f"there is no feedback {feedback_id!r} of {searched}")
+
+    def _list_tasks(self, task: str | Path | None) -> Sequence[str]:
+        """Return the name of `task`, or without one the names of all tasks that can have feedback."""
+        from edgetrain.sdk.tasks.names import list_published
+        from edgetrain.tasks.builtin.objects import TASK as OBJECTS
+
+        if task is not None:
+            return [self._resolve_task_name(task)]
+        return sorted({OBJECTS, *list_published(self._session.federation.models)})
 
     def _resolve_task_name(self, task: str | Path) -> str:
         """Return the name of a task that exists.

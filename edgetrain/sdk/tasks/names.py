@@ -14,14 +14,18 @@ def is_installed(name: str) -> bool:
     return name == OBJECTS or is_file(name) or name in task_names()
 
 
+def list_published(models: ObjectStore) -> set[str]:
+    """Return the tasks of which a deployment has a version."""
+    return {key.removeprefix(keys.models_prefix()).partition("/")[0] for key in models.keys(keys.models_prefix())}
+
+
 def check_deployed(models: ObjectStore, name: str) -> None:
     """Check that a deployment has a program or a model of a task that is not installed here.
 
     Raises:
         TaskNotFound: the deployment has neither.
     """
-    published = {key.removeprefix(keys.models_prefix()).partition("/")[0] for key in models.keys(keys.models_prefix())}
-    deployed = {*published, *trained_tasks(models)}
+    deployed = {*list_published(models), *trained_tasks(models)}
     if name not in deployed:
         expected = ", ".join(sorted({*deployed, *task_names(), OBJECTS}))
         raise TaskNotFound(f"there is no task {name!r}: expected one of {expected}")

@@ -10,6 +10,7 @@ from jsonschema import validate
 from PIL import Image
 
 import edgetrain.sdk.feedback.access
+from edgetrain import keys
 from edgetrain.cli import cloud
 from edgetrain.errors import ObjectsInvalid, UsageError
 from edgetrain.server.state.central.feedback import FeedbackStore
@@ -21,9 +22,8 @@ CAT = (1, 0.1, 0.2, 0.5, 0.75)
 
 
 @pytest.fixture
-def store(monkeypatch, process, tmp_path) -> FeedbackStore:
+def store(monkeypatch, federation, tmp_path) -> FeedbackStore:
     """Return the feedback store in the cloud of the data directory, with two pending cats. The older one is `b`."""
-    process.start(tmp_path / "cloud")
     monkeypatch.chdir(tmp_path)
     made = FakeFeedback().store
     monkeypatch.setattr(edgetrain.sdk.feedback.access, "connect_feedback", lambda _connection: made)
@@ -49,12 +49,32 @@ def test_what_waits_is_listed_oldest_first(edgetrain_, store):
         "2026-01-02",
         "person",
         "cat",
+        "objects",
     ]
     assert "There is no accepted feedback" in edgetrain_("feedback", "list", "--status", "accepted").stderr
     assert (
         "There is no feedback for task digits"
         in edgetrain_("feedback", "list", "--task", "digits", "--status", "all").stderr
     )
+
+
+def test_feedback_of_any_task_is_found_without_its_name(edgetrain_, store, federation):
+    federation.models.put(f"{keys.models_prefix()}coco/1/manifest.json", b"{}")
+    body = jpeg(40, 30)
+    for name in "cd":
+        row = waiting_feedback(name, task="coco", sha256=hashlib.sha256(body).hexdigest(), created_at="2026-01-02T12")
+        store.add(row, body, media_type="image/jpeg")
+
+    def list_ids(*options):
+        return [item["id"] for item in edgetrain_("feedback", "list", "--json", *options).document["feedback"]]
+
+    assert (list_ids(), list_ids("--task", "objects")) == (["b", "c", "d", "a"], ["b", "a"])
+    assert edgetrain_("feedback", "show", "c", "--json").document["feedback"]["task"] == "coco"
+    assert "no feedback 'c' of task objects" in edgetrain_("feedback", "reject", "c", "--task", "objects").sentence
+    assert edgetrain_("feedback", "accept", "c", "a").stdout == "c is accepted: cat\na is accepted: cat\n"
+    assert edgetrain_("feedback", "reject", "d").stdout == "d is rejected: cat\n"
+    assert edgetrain_("feedback", "delete", "c").stdout == "c is deleted: cat\n"
+    assert "no feedback 'c' of any task" in edgetrain_("feedback", "show", "c").sentence
 
 
 def test_deleted_feedback_leaves_no_version_of_its_image(edgetrain_, store):
