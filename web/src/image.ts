@@ -17,7 +17,7 @@ const STEP = 0.75;
 const TRIES = 6;
 
 /** What an image is prepared for. With `exact`, its pixels are those that training would read, if it is small enough:
- * it becomes a PNG, and its colour profile is ignored.
+ * it becomes a PNG.
  */
 export interface Purpose {
   readonly side: number;
@@ -70,7 +70,7 @@ export async function imageOfFile(file: File, purpose = FOR_DETECTION): Promise<
   }
   let bitmap: ImageBitmap;
   try {
-    bitmap = await upright(file, purpose.exact ? { colorSpaceConversion: "none" } : {});
+    bitmap = await upright(file);
   } catch (error) {
     throw new Failure("not-an-image", { cause: error });
   }
@@ -96,10 +96,12 @@ export async function pixelsOfFile(file: File): Promise<ImageData> {
 
 /**
  * Decode an image and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option.
+ *
+ * Its colour profile is ignored, as in training. With other colours, a corrected test image would not be recognised.
  */
-export async function upright(file: Blob, options: ImageBitmapOptions = {}): Promise<ImageBitmap> {
+export async function upright(file: Blob): Promise<ImageBitmap> {
   try {
-    return await createImageBitmap(file, { ...options, imageOrientation: "from-image" });
+    return await createImageBitmap(file, { colorSpaceConversion: "none", imageOrientation: "from-image" });
   } catch (error) {
     if (error instanceof TypeError) {
       return createImageBitmap(file);
