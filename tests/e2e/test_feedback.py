@@ -1,24 +1,24 @@
 """Correct detections, send the corrections, and review those of others."""
 
+import io
+from importlib.resources import files
+
 import pytest
+from PIL import Image
 from playwright.sync_api import expect
 
-from edgetrain.contracts import Feedback
-from edgetrain.sdk.feedback.access import connect_feedback
+from edgetrain import keys
+from edgetrain.cli.demos.see_page import open_tab
+from edgetrain.inputs.images.decoding import ORIENTATION
+from edgetrain.inputs.images.photographs import read_header, scale
+from edgetrain.server.central.held_out_feedback import find_held_out
+from tests.helpers.browser.corrections import FINISHED, TASK, THANKS, add_pending, only, press, store
 from tests.helpers.browser.keyboard import tab_to
 from tests.helpers.browser.site import PHONE
+from tests.helpers.browser.views import FOLDER
+from tests.helpers.fakes.stores import MemoryStore
 
-TASK = "objects"
-THANKS = "Thank you. After a review, your correction can be used for training."
-
-
-@pytest.fixture
-def store(site):
-    """Return the cloud's feedback store, without pending items."""
-    made = connect_feedback(site.api.cloud.connection)
-    for row in made.rows(TASK, "PENDING"):
-        made.review(TASK, row.id, "REJECTED", reviewed_at="2026-01-01T00:00:00+00:00")
-    return made
+__all__ = ["store"]  # fixtures
 
 
 @pytest.fixture
@@ -36,11 +36,6 @@ def correcting(see, image_files):
         return page
 
     return go
-
-
-def only(store, status="PENDING") -> Feedback:
-    (row,) = store.rows(TASK, status)
-    return row
 
 
 def send(page) -> None:
@@ -102,6 +97,75 @@ def test_by_keyboard(correcting, store):
     assert [(row.labels[obj[0]], obj[1:]) for obj in row.objects] == [("Laptop", (0.3, 0.3, 0.7, 0.7))]
 
 
+def test_typed_edges_may_pass_each_other(correcting):
+    page = correcting()
+    press(page.page, "Add a box")
+    for edge, digits in (("Left", "90"), ("Right", "98"), ("Bottom", "65")):
+        page.page.get_by_role("spinbutton", name=edge).select_text()
+        page.page.keyboard.type(digits)
+    assert page.corrected()[1][1] == near(0.9, 0.3, 0.98, 0.65)
+
+
+def test_the_photograph_has_most_of_a_phones_screen(see, site, store, image_files, tmp_path):
+    """One that is turned as the phone is covers half of it. Another one is as wide or as high as the screen."""
+    add_pending(store)
+    page = see(person=site.reviewer, viewport=PHONE, has_touch=True, is_mobile=True, device_scale_factor=2)
+    tab = page.page
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    for link in tab.get_by_role("navigation").get_by_role("link").all():
+        assert link.bounding_box()["height"] >= 44
+
+    def check(name: str, *buttons: str) -> None:
+        for width, height in ((740, 360), (360, 740)):
+            tab.set_viewport_size({"width": width, "height": height})
+            image = tab.get_by_role("group", name="Boxes on the image")
+            expect(image).to_be_in_viewport(ratio=0.99)
+            for button in buttons:
+                expect(tab.get_by_role("button", name=button, exact=True)).to_be_in_viewport(ratio=0.99)
+            tab.screenshot(path=FOLDER / f"editor-{name}-{width}.png")
+            size = image.bounding_box()
+            shares = (size["width"] / width, size["height"] / height)
+            is_turned_alike = (size["width"] > size["height"]) == (width > height)
+            assert shares[0] * shares[1] > 0.5 if is_turned_alike else max(shares) > 0.95, (name, width, shares)
+
+    for name, size in (("portrait", (2400, 4270)), ("landscape", (640, 480))):
+        Image.open(image_files["astronaut"]).resize(size).save(file := tmp_path / f"{name}.jpg")
+        page.choose(file)
+        expect(tab.get_by_role("img", name=file.name)).to_be_visible()
+        page.correct()
+        check(name, "Add a box", "Send", "Cancel")
+        press(tab, "Cancel")
+    open_tab(tab, "Feedback")
+    expect(tab.get_by_role("button", name="Accept")).to_be_enabled()
+    check("review", "Add a box", "Accept", "Reject", "Skip")
+
+
+@pytest.mark.parametrize("kind", ["turned and large", "colour profile", "transparent"])
+def test_a_corrected_image_of_the_test_set_is_recognised(see, store, image_files, tmp_path, kind):
+    """The app encodes an image anew, and training still has to leave it out."""
+    image = Image.open(image_files["astronaut"])
+    original = io.BytesIO()
+    if kind == "turned and large":
+        (exif := Image.Exif())[ORIENTATION] = 6
+        image.resize((4400, 3000)).save(original, "JPEG", exif=exif)
+    elif kind == "colour profile":
+        adobe_rgb = Image.open(io.BytesIO((files("skimage.data") / "rocket.jpg").read_bytes())).info["icc_profile"]
+        image.save(original, "JPEG", icc_profile=adobe_rgb)
+    else:
+        image.putalpha(Image.linear_gradient("L").resize(image.size))
+        image.save(original, "PNG")
+    (file := tmp_path / "original.jpg").write_bytes(original.getvalue())
+    page = see()
+    page.choose(file)
+    page.correct()
+    send(page)
+    data = MemoryStore()
+    imported = scale(original.getvalue()) if read_header(original.getvalue()).is_large else original.getvalue()
+    data.put(keys.images_prefix(TASK) + file.name, imported)
+    row = only(store)
+    assert find_held_out(data, [{"file_name": file.name}], [row], store.image) == {row.sha256}
+
+
 def test_by_finger_on_a_phone(correcting, store):
     """A box follows the finger, and the page does not scroll meanwhile."""
     page = correcting(viewport=PHONE, has_touch=True, is_mobile=True, device_scale_factor=2)
@@ -159,8 +223,8 @@ def test_a_reviewer_corrects_accepts_and_rejects(correcting, see, site, store):
 
     judge = see(person=site.reviewer)
     judge.page.get_by_role("link", name="Feedback", exact=True).click()
-    for _ in range(2):
-        judge.status.filter(has_text="Sent by a person on").wait_for()
+    for more in ("1", "No"):
+        judge.status.filter(has_text=f"{more} more to review.").wait_for()
         if "no objects" in judge.status.inner_text():
             judge.page.get_by_role("button", name="Reject").click()
         else:
@@ -182,10 +246,32 @@ def test_two_reviewers(correcting, see, site, store, watch):
     store.review(TASK, row.id, "ACCEPTED", reviewed_at="2026-01-01T00:00:00+00:00")
     watch.expect("409")
     judge.page.get_by_role("button", name="Reject").click()
-    assert judge.message() == "Another reviewer has already decided about this image. Skip it."
-    judge.page.get_by_role("button", name="Skip").click()
-    judge.status.filter(has_text="There are no corrections to review.").wait_for()
+    judge.status.filter(has_text=FINISHED).wait_for()
+    assert judge.message().startswith("An image that you reviewed had already been decided")
     assert store.get(TASK, row.id).status == "ACCEPTED"
+
+
+def test_a_double_tap_decides_once_and_skipped_ones_are_counted(see, site, store, watch):
+    names = sorted(add_pending(store) for _ in range(5))
+    judge = see(person=site.reviewer)
+    tab = judge.page
+    open_tab(tab, "Feedback")
+    expect(judge.status).to_contain_text("for objects, version 1: 1 box. 4 more to review.")
+    # The second tap comes at the worst moment, when the next image has just appeared.
+    tab.evaluate("""() => {
+        const status = document.querySelector("#review-status");
+        const tap = () => status.textContent.includes("3 more") && document.querySelector("#accept").click();
+        new MutationObserver(tap).observe(status, {childList: true});
+    }""")
+    press(tab, "Accept")
+    watch.expect("404")
+    store.delete(TASK, names[2])
+    for rest in ("3 more to review.", "1 more to review, 1 skipped.", "No more to review, 2 skipped."):
+        expect(judge.status).to_contain_text(rest)
+        press(tab, "Skip")
+    expect(judge.status).to_have_text("3 skipped. There are no others to review.")
+    expect(judge.alert).to_be_hidden()
+    assert [row.id for row in store.rows(TASK, "PENDING")] == [names[1], *names[3:]]
 
 
 def test_the_page_for_reviewers_is_not_found_for_others(see, site):

@@ -222,6 +222,10 @@ export class Correcting {
     if (isResumed) {
       button("camera").focus();
     }
+    if (words !== null) {
+      // A notice asks for the sign-in for which the correction waits.
+      block(block("notice").hidden ? "status" : "notice").scrollIntoView({ block: "nearest" });
+    }
     void this.#offerDraft();
   }
 
