@@ -261,7 +261,7 @@ def test_a_double_tap_decides_once_and_skipped_ones_are_counted(see, site, store
     tab.evaluate("""() => {
         const status = document.querySelector("#review-status");
         const tap = () => status.textContent.includes("3 more") && document.querySelector("#accept").click();
-        new MutationObserver(tap).observe(status, {childList: true});
+        new MutationObserver(() => setTimeout(tap)).observe(status, {childList: true});
     }""")
     press(tab, "Accept")
     watch.expect("404")

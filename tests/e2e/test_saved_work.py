@@ -151,6 +151,10 @@ def test_what_is_being_sent_cannot_be_changed_or_cancelled(phone, site, store, i
     sent = [pytest.approx(row[1:], abs=0.01) for row in only(store).objects]
     assert page.boxes() == sent, "the image shows the correction, and not the model's boxes"
     assert Looking("phone").at("corrected", tab) == []
+    page.run_on_this_device()
+    assert page.boxes() == sent, "a later result does not replace it"
+    page.show_boxes_of("this device")
+    assert page.wait_until_found().startswith("Found: cat")
 
 
 def test_two_tabs(phone, visit, site, store, image_files, watch):

@@ -2,6 +2,7 @@
 
 import hashlib
 import uuid
+from collections.abc import Iterator
 
 import pytest
 from playwright.sync_api import Page
@@ -20,12 +21,17 @@ FINISHED = "There are no corrections to review."
 
 
 @pytest.fixture
-def store(site: Site) -> FeedbackStore:
-    """Return the cloud's feedback store, without pending items."""
+def store(site: Site) -> Iterator[FeedbackStore]:
+    """Yield the cloud's feedback store. It has no pending items before the test, and none after it."""
     made = connect_feedback(site.api.cloud.connection)
-    for row in made.rows(TASK, "PENDING"):
-        made.review(TASK, row.id, "REJECTED", reviewed_at="2026-01-01T00:00:00+00:00")
-    return made
+    _reject_pending(made)
+    yield made
+    _reject_pending(made)
+
+
+def _reject_pending(feedback: FeedbackStore) -> None:
+    for row in feedback.rows(TASK, "PENDING"):
+        feedback.review(TASK, row.id, "REJECTED", reviewed_at="2026-01-01T00:00:00+00:00")
 
 
 def only(feedback: FeedbackStore, status: FeedbackStatus = "PENDING") -> Feedback:
