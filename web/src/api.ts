@@ -2,6 +2,7 @@
 
 import { type Fields, fields, list, number, text, Unexpected } from "./checks";
 import type { LabelledBox } from "./correction/geometry";
+import type { ReviewWork } from "./correction/saved_work";
 import type { Detection } from "./detection/boxes";
 import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
 import type { Size } from "./image";
@@ -34,10 +35,15 @@ export interface Correction {
 
 export type Decision = "accept" | "reject";
 
-/** A correction that waits for review. */
-export interface PendingCorrection extends Size {
+export interface FeedbackId {
   readonly task: string;
   readonly id: string;
+}
+
+/** A correction that waits for review. */
+export interface PendingCorrection extends FeedbackId, Size {
+  /** The version whose detections were corrected. */
+  readonly version: number;
   readonly labels: readonly string[];
   readonly boxes: readonly LabelledBox[];
   /** `person`, or `device:` followed by the device's id. */
@@ -125,32 +131,28 @@ export class Api {
     return send({ file: await file() });
   }
 
-  /** Yield all corrections that wait for review, and fetch them one at a time. Skip those reviewed in the meantime. */
-  async *pendingCorrections(tasks: readonly string[]): AsyncGenerator<PendingCorrection> {
+  /** Yield the ids of all corrections that wait for review. */
+  async *listPending(tasks: readonly string[]): AsyncGenerator<FeedbackId> {
     for (const task of tasks) {
-      const path = `/feedback/${encodeURIComponent(task)}`;
+      const path = `/feedback/${encodeURIComponent(task)}?limit=100`;
       let next: string | null = null;
       do {
-        const { body } = await this.call(next === null ? path : `${path}?next=${next}`, {}, REVIEWING);
+        const { body } = await this.call(next === null ? path : `${path}&next=${next}`, {}, REVIEWING);
         const page = parseResponse(() => parsePage(body));
-        for (const id of page.ids) {
-          const answer = await this.call(`${path}/${id}`, {}, REVIEWING);
-          const correction = parseResponse(() => parsePendingCorrection(task, answer.body));
-          if (correction !== null) {
-            yield correction;
-          }
-        }
+        yield* page.ids.map((id) => ({ task, id }));
         next = page.next;
       } while (next !== null);
     }
   }
 
+  /** Fetch a correction. It is a failure if it has been reviewed or deleted. */
+  async pendingCorrection({ task, id }: FeedbackId): Promise<PendingCorrection> {
+    const { body } = await this.call(`/feedback/${encodeURIComponent(task)}/${id}`, {}, REVIEWING);
+    return parseResponse(() => parsePendingCorrection(task, body));
+  }
+
   /** Accept or reject a correction. If `boxes` is not null, they replace the submitted boxes. */
-  async review(
-    { task, id }: PendingCorrection,
-    decision: Decision,
-    boxes: readonly LabelledBox[] | null,
-  ): Promise<void> {
+  async review({ task, id, decision, boxes }: ReviewWork): Promise<void> {
     const objects = boxes === null ? {} : { objects: rowsOf(boxes) };
     await this.call(
       `/feedback/${encodeURIComponent(task)}/${id}/review`,
@@ -279,16 +281,17 @@ function parsePage(body: unknown): { readonly ids: readonly string[]; readonly n
   return { ids, next: page["next"] === null ? null : text(page["next"], "next") };
 }
 
-/** Return null if the correction no longer waits for review. */
-function parsePendingCorrection(task: string, body: unknown): PendingCorrection | null {
+/** Throws `Failure` if the correction no longer waits for review. */
+function parsePendingCorrection(task: string, body: unknown): PendingCorrection {
   const answer = fields(body, "answer");
   const row = fields(answer["feedback"], "feedback");
   if (row["status"] !== "PENDING") {
-    return null;
+    throw new Failure("already-reviewed");
   }
   return {
     task,
     id: text(row["id"], "id"),
+    version: number(row["model_version"], "model_version"),
     width: number(row["width"], "width"),
     height: number(row["height"], "height"),
     labels: list(answer["labels"], "labels").map((label) => text(label, "label")),

@@ -47,6 +47,8 @@ export type FailureKind =
   | "already-reviewed"
   | "feedback-gone"
   | "image-gone"
+  | "work-shut"
+  | "work-full"
   | "too-many"
   | "busy"
   | "refused"
@@ -193,9 +195,18 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),
   "report-too-long": () =>
     plain("The report of this run takes too long here. Write it with the command edgetrain report."),
-  "already-reviewed": () => plain("Another reviewer has already decided about this image. Skip it."),
-  "feedback-gone": () => plain("This correction no longer exists. Skip it."),
+  "already-reviewed": () =>
+    plain(
+      "An image that you reviewed had already been decided, in another tab or by another reviewer. That decision stands.",
+    ),
+  "feedback-gone": () => plain("An image that you reviewed has been deleted, so your review of it is not used."),
   "image-gone": () => retry("The image of this correction cannot be read. Try the next one."),
+  "work-shut": () =>
+    plain(
+      "This browser does not store data for this page, so a reload would lose your boxes. You can still send them.",
+    ),
+  "work-full": () =>
+    plain("There is no room left on this device, so a reload would lose your changes. You can still send them."),
   "too-many": (facts) => retry(`Too many requests at once. ${wait(facts)}`),
   busy: (facts) => retry(`The service is busy. ${wait(facts)}`),
   refused: ({ detail }) =>

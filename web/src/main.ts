@@ -3,6 +3,8 @@
 import { Api } from "./api";
 import { type Config, readConfig } from "./config";
 import type { Context } from "./console/screen";
+import { Outbox } from "./correction/outbox";
+import { showOutbox } from "./correction/outbox_view";
 import { Detectors } from "./detectors";
 import { deleteModels } from "./device/store";
 import { failureOf, networkFailure } from "./failures";
@@ -71,7 +73,7 @@ function showApp(config: Config, session: Session, notice: Notice): void {
   const open: Place[] = [
     signedIn ? consolePlace("home", "Tasks", context, "home-state") : { name: "home", title: HOME_TITLE },
     { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
-    ...(signedIn ? placesFor(config, context) : []),
+    ...(signedIn ? placesFor(config, context, person.id) : []),
   ];
   const places = new Places(open, linkTo(signedIn && !context.rights.operates ? "detection" : "overview"));
   ending.stop = () => {
@@ -82,9 +84,11 @@ function showApp(config: Config, session: Session, notice: Notice): void {
 }
 
 /** Return the places that a signed-in user may use. */
-function placesFor({ tasks }: Config, context: Context): readonly Place[] {
+function placesFor({ tasks }: Config, context: Context, person: string): readonly Place[] {
   const { api, notice, rights } = context;
   const detectors = new Detectors(tasks, api, localStorage);
+  const outbox = new Outbox(api, person);
+  showOutbox(outbox, notice);
   let see: See | undefined;
   const places: Place[] = [
     consolePlace("watch", "Runs", context),
@@ -94,7 +98,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
       name: "see",
       title: "Detect objects in an image",
       entered: () => {
-        see ??= new See(detectors, api, notice);
+        see ??= new See(detectors, api, outbox, notice);
         see.enter();
       },
       left: () => see?.leave(),
@@ -105,8 +109,8 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
     places.push(consolePlace("changes", "Changes", context));
   }
   if (rights.reviews) {
-    const review = new Review(detectors, api, notice);
-    places.push({ name: "review", title: "Review corrected images", entered: () => void review.open() });
+    const review = new Review(detectors, api, outbox, notice);
+    places.push({ name: "review", title: "Review corrected images", entered: () => review.open() });
   }
   return places;
 }

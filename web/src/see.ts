@@ -5,6 +5,7 @@
 import type { Api, Labels, ServiceResult } from "./api";
 import { Camera } from "./camera";
 import { Correcting, type Subject } from "./correction/correcting";
+import type { Outbox } from "./correction/outbox";
 import { agreement, relabelled } from "./detection/agreement";
 import type { Detection } from "./detection/boxes";
 import type { DetectorSpec } from "./detection/spec";
@@ -39,7 +40,10 @@ interface Result extends Pick<Subject, "task" | "labels" | "version"> {
 export class See {
   readonly #stage = new Stage(block("frame"), (file) => void this.#read(() => imageOfFile(file)));
   readonly #results = new Results(
-    () => this.#draw(),
+    () => {
+      this.#stage.draw([], []); // the user asks for the model's boxes, even after a correction
+      this.#draw();
+    },
     (on) => void this.#switchDevice(on),
     () => this.#correct(),
   );
@@ -84,9 +88,14 @@ export class See {
   constructor(
     private readonly detectors: Detectors,
     private readonly api: Api,
+    outbox: Outbox,
     private readonly notice: Notice,
   ) {
-    this.#correcting = new Correcting(api, notice, (words) => this.#results.corrected(words));
+    this.#correcting = new Correcting(outbox, notice, {
+      stage: this.#stage,
+      clear: () => this.#closeCamera(),
+      ended: (words) => this.#results.corrected(words),
+    });
     this.#results.clear(BEFORE);
     this.#task = detectors.select([]);
     this.#loading = this.#loadDetectors();
@@ -94,6 +103,7 @@ export class See {
 
   /** Start to check for coco, because the user has come to this place. */
   enter(): void {
+    this.#correcting.resume();
     void this.#watchForCoco();
   }
 
@@ -259,6 +269,7 @@ export class See {
     const current = () => turn === this.#turn;
     this.#serviceResult = null;
     this.#deviceResult = null;
+    this.#stage.draw([], []);
     this.#results.clear("Looking...");
     this.#stage.busy = true;
     const patience = setTimeout(() => {
@@ -406,7 +417,7 @@ export class See {
         .map(({ score: _, ...box }) => box);
       this.notice.clear();
       this.#correcting.start({
-        blob: this.#image.blob,
+        image: this.#image,
         imageId: this.#serviceResult?.imageId ?? null,
         task: result.task,
         version: result.version,
@@ -452,8 +463,11 @@ export class See {
     }
     this.#results.showDetector({ task, labels: { version, names: labels } });
     const shown = this.#aboveMinScore(chosen);
-    this.#stage.draw(shown, labels);
-    this.#results.list(shown, chosen.length - shown.length, labels);
+    // A result that arrives after a correction does not replace it.
+    if (!this.#stage.showsCorrection) {
+      this.#stage.draw(shown, labels);
+      this.#results.list(shown, chosen.length - shown.length, labels);
+    }
     const notes = [...(this.#serviceResult?.notes ?? []), ...(this.#deviceResult?.notes ?? [])];
     this.#results.showNotes([...new Set(notes)]);
     this.#results.showTimes({

@@ -116,6 +116,17 @@ test("nobody else gets a person's drawings, not even from the database", async (
   expect(`${row.tag}${Buffer.from(row.data)}`).not.toMatch(/secret|-ann/);
 });
 
+test("opens drawings with the key and the tag under which they were stored", async () => {
+  const digest = (text: string) => crypto.subtle.digest("SHA-256", Buffer.from(`drawings' ${text} ${ANN.person}`));
+  const key = await crypto.subtle.importKey("raw", await digest("key"), "AES-GCM", false, ["encrypt"]);
+  const iv = new Uint8Array(12);
+  const data = await crypto.subtle.encrypt({ name: "AES-GCM", iv }, key, Buffer.from('["a",[7]]'));
+  const tag = Buffer.from(await digest("tag")).toString("base64url");
+  expect(await new Drawings(ANN).all()).toEqual([]);
+  await withStore((store) => store.add({ tag, iv, data }));
+  expect(await new Drawings(ANN).all()).toEqual([{ id: 1, letter: "a", pixels: Uint8Array.of(7) }]);
+});
+
 test("drawings without an account are shown to no later visitor, and to a person only once claimed", async () => {
   const pixels = imageOf([UPRIGHT]);
   await new Drawings({ visitor: "first" }).add("a", pixels);

@@ -1,6 +1,5 @@
 /** Texts for figures and results. (Error messages are in `failures.ts`.) */
 
-import type { PendingCorrection } from "../api";
 import type { Agreement } from "../detection/agreement";
 import type { Box, Detection } from "../detection/boxes";
 import type { Detector } from "../detectors";
@@ -76,23 +75,6 @@ export function substituteWords(service: string, device: string): string {
 /** Explain why the results of two different detectors are not compared. */
 export function uncomparedWords(service: string, device: string): string {
   return `The service runs "${service}", and this device runs "${device}". They know different classes, so they are not compared.`;
-}
-
-/** Describe the result of a correction, given its status. The pretrained detector coco cannot be retrained. */
-export function sentWords(status: string, task: string): string {
-  if (status !== "PENDING") {
-    return `The same correction was sent before, and ${status.toLowerCase()}.`;
-  }
-  return task === "coco"
-    ? "Thank you. Your correction is stored for a review, but the pretrained detector coco does not learn from it."
-    : "Thank you. After a review, your correction can be used for training.";
-}
-
-/** "Sent by a device on 2 January 2026: 2 boxes." */
-export function pendingWords({ source, sent, boxes }: PendingCorrection): string {
-  const day = new Date(sent).toLocaleDateString("en-GB", { day: "numeric", month: "long", year: "numeric" });
-  const count = boxes.length === 0 ? "no objects" : boxes.length === 1 ? "1 box" : `${boxes.length} boxes`;
-  return `Sent by a ${source.startsWith("device:") ? "device" : "person"} on ${day}: ${count}.`;
 }
 
 export function scaledHint({ width, height, scaledFrom }: PreparedImage): string | null {
