@@ -39,6 +39,7 @@ ROUTES = {
     "AddHeartbeatByDevice": ("POST /device/rounds/{id}/heartbeat", 200, 400),
     "AddUpdate": ("POST /rounds/{id}/updates", 200, 400),
     "AddUpdateByDevice": ("POST /device/rounds/{id}/updates", 200, 400),
+    "GetOutcome": ("GET /rounds/{id}/outcome", 100, 200),
     "AddEvaluation": ("POST /device/rounds/{id}/evaluation", 200, 400),
     "EnrolDevice": ("POST /device/enrolment", 5, 10),
     "GetDeviceModel": ("GET /device/models/{task}", 200, 400),
@@ -93,6 +94,7 @@ AUTHORISER = "AuthoriseDevice"
 SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
     **dict.fromkeys(("ListServedTasks", "GetServedTask"), "GetLabels"),
     "AddEvaluation": "AddUpdate",
+    "GetOutcome": "GetRun",
     "GetSiteProgram": "GetSiteWork",
     "GetVersionMonitoring": "GetMonitoring",
     "GetPlanOptions": "PlanRun",
@@ -119,7 +121,7 @@ OWN_SCOPES = {
     **dict.fromkeys(("ListFleet", "ChangeFleet", "InviteToFleet", "ListChanges", "GetMonitoring"), "fleet"),
 }
 FEEDBACK = {"SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"}
-CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdate"}
+CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdate", "GetOutcome"}
 MANIFEST = "models/*/manifest.json"
 ONNX = "models/*/onnx.json"
 COMPARISON = "models/*/comparison.json"
@@ -210,7 +212,7 @@ GRANTS = {
         *(f"s3:ListBucket ${{RunsBucket.Arn}} {key}" for key in ("runs/*/run.json", *ROUND)),
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         "dynamodb:BatchGetItem ${LedgerTable.Arn} RUN#*#CLIENT#*",
-        "dynamodb:Query ${LedgerTable.Arn} TICKETS#*",
+        *rows("GetItem Query", "TICKETS#*"),
         *rows("Query", "RUNS"),
         *rows("GetItem", "OPEN#*", "RUN-INDEX"),
         *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX"),
@@ -524,7 +526,7 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
             assert declared["AuthorizationType"] == "JWT"
             assert text(declared["AuthorizerId"]) == "${HttpApiSignIn}"
             scopes = ["contribute"] if route in CONTRIBUTING else ["detect"]
-            scopes += [OWN_SCOPES[SERVED_BY[route]]] if SERVED_BY[route] in OWN_SCOPES else []
+            scopes += [OWN_SCOPES[SERVED_BY[route]]] if SERVED_BY[route] in OWN_SCOPES and route != "GetOutcome" else []
             named = [f"edgetrain/{scope}" for scope in scopes]
             named = ["edgetrain/predict", "openid"] if "/predictions" in declared["RouteKey"] else named
             assert declared["AuthorizationScopes"] == [*named, "edgetrain/admin"]

@@ -20,6 +20,7 @@ from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
 from edgetrain.server.api.rounds.add_update import add_update
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.api.rounds.get_outcome import ClosedRounds, get_outcome
 from edgetrain.server.api.runs.list_tasks import list_tasks
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
@@ -62,6 +63,8 @@ def open_routes() -> Iterator[dict[str, Route]]:
         by_device["POST /device/rounds/{id}/evaluation"] = partial(add_evaluation, rounds, state_table)
         tasks: Route = partial(list_tasks, rounds.models)
         found = {**people.routes(), **devices.routes, **contributing, **by_device, "GET /tasks": tasks}
+        closed = ClosedRounds(people.federation.runs)
+        found["GET /rounds/{id}/outcome"] = partial(get_outcome, rounds.tickets, people.runs, closed)
         found |= Console().for_golden_events().routes()
         found |= routes_of_sites(rounds, SiteStore(TableRows(dynamodb, "ledger")), state_table)
         assert status_of(found, event_of("GET /tasks/next")) == 200, "there is a ticket for the golden events"

@@ -267,7 +267,9 @@ class Callers:
         self._ask("LaunchRun", "POST", "/runs", json=from_live, headers=self.administrator)
         self._ask("ListTasks", "GET", "/tasks", headers=self.contributor)
         browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10"
-        self._ask("GetNextTask", "GET", browser, headers=self.contributor)
+        given_ticket = self._ask("GetNextTask", "GET", browser, headers=self.contributor).json()
+        outcome = f"/rounds/{given_ticket['round_id']}/outcome?ticket={given_ticket['ticket']}"
+        self._ask("GetRun", "GET", outcome, headers=self.contributor)
         with refusal_of("GetNextTask"):
             ticket = next_ticket(device, DIGITS)
             spec = read_files(device, ticket)

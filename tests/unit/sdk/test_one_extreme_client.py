@@ -73,6 +73,8 @@ MADE_OF_THESE = {
     "GET /device/site/program",
     "GET /device/models/{task}",
 }
+#: A client gets only the state of its own update, and what `GET /runs/{run}` shows of the run.
+OF_OWN_UPDATE = {"GET /rounds/{id}/outcome"}
 NOT_OF_TRAINING = {"GET /feedback/{task}", "GET /feedback/{task}/{id}", "GET /openapi.json", "GET /trainings"}
 #: Only operators get these. They show what the operator's commands show.
 OF_OPERATORS = {"GET /changes", "GET /devices", "GET /sites", "GET /models/{task}/promotions/{id}"}
@@ -175,6 +177,7 @@ def test_every_route_that_reads_is_looked_at():
         *ASKED,
         *MADE_OF_THESE,
         *NOT_OF_TRAINING,
+        *OF_OWN_UPDATE,
         *OF_OPERATORS,
         *ASKED_AT_THE_CONSOLE,
     }

@@ -26,7 +26,7 @@ def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Re
     answer = read_body(request, EvaluationAnswer, limits.TALLY_MESSAGE_BYTES)
     # This uses up the request's token, which is valid for one change.
     changing(devices, request)
-    held = held_ticket(rounds, request, answer.ticket)
+    held = held_ticket(rounds.tickets, request, answer.ticket)
     if not held.row.is_evaluation:
         raise RequestRefused("the ticket is for training: expected an update, with its tally", code="ticket_unknown")
     # `GIVEN` is the state of a ticket that has not been answered yet.

@@ -23,7 +23,7 @@ def add_heartbeat(rounds: Rounds, request: Request) -> Response:
     # This refuses any query parameter.
     parameters(request)
     beat = read_body(request, Heartbeat)
-    held = held_ticket(rounds, request, beat.ticket)
+    held = held_ticket(rounds.tickets, request, beat.ticket)
     now = rounds.now()
     opened = held.open_round(now).round
     # `GIVEN` is the state of a ticket that has not been answered yet.

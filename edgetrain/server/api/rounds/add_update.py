@@ -37,7 +37,7 @@ def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Respon
     # device's token, so that the request cannot be replayed.
     if request.caller:
         changing(devices, request)
-    held = held_ticket(rounds, request, offer.ticket)
+    held = held_ticket(rounds.tickets, request, offer.ticket)
     if held.row.is_evaluation:
         raise RequestRefused("the ticket is for an evaluation: expected a tally, and no update", code="ticket_unknown")
     if held.row.receipt is not None:

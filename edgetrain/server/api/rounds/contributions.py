@@ -158,19 +158,19 @@ class Held:
         return RequestRefused(f"round {self.round} of {self.run_id} {why}: ask for new work", code="update_late")
 
 
-def held_ticket(rounds: Rounds, request: Request, ticket: str) -> Held:
+def held_ticket(tickets: TicketStore, request: Request, ticket: str) -> Held:
     """Return the ticket that a request names.
 
     Raises:
         RequestRefused: the round has no such ticket, or it belongs to another client.
     """
     task, run_id, number = _parse_round_id(request.path["id"])
-    row = rounds.tickets.ticket(run_id, number, ticket)
+    row = tickets.ticket(run_id, number, ticket)
     if row is None:
         raise _unknown(request.path["id"])
     if not sender_of(request).owns(row.client):
         raise RequestRefused("the ticket belongs to another client", code="ticket_of_another")
-    return Held(row, run_id, number, rounds.tickets.opened(task, run_id))
+    return Held(row, run_id, number, tickets.opened(task, run_id))
 
 
 def tell_waiting(rounds: Rounds, held: Held) -> None:

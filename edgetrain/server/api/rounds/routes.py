@@ -25,6 +25,7 @@ from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.server.api import queries
+from edgetrain.server.api.rounds import messages
 from edgetrain.server.api.routes.base import (
     CLIENTS_WORK,
     CONTRIBUTORS,
@@ -42,6 +43,7 @@ from edgetrain.server.api.routes.base import (
     Reply,
     receives_updates,
 )
+from edgetrain.server.api.runs.routes import GET_RUN
 
 #: The error codes of a route that takes a ticket.
 TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
@@ -162,5 +164,16 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             burst=limits.CONTRIBUTION_BURST,
             answers_rounds=True,
         ),
+    ),
+    "GetOutcome": ApiRoute(
+        "GET /rounds/{id}/outcome",
+        "rounds",
+        "Whether an update has counted",
+        {200: Reply("The state of the ticket's update, and of its run", messages.Outcome)},
+        ("ticket_unknown", "ticket_of_another", "run_not_found", *STORED),
+        "Unlike a repeated offer, this request changes nothing.",
+        CONTRIBUTORS,
+        query=messages.OutcomeQuery,
+        function=GET_RUN,
     ),
 }

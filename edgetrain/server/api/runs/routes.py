@@ -52,6 +52,22 @@ READS_NUMBERS: Final = (
     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
 )
 
+#: The route that returns the outcome of a ticket shares this function.
+GET_RUN: Final = Function(
+    name="GetRun",
+    access=Access(
+        runs=Objects(reads=(patterns.RUN, *RECORDS)),
+        state_table=(
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
+            Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
+            Rows(actions=("GetItem", "Query"), partitions=(patterns.TICKETS,)),
+            *READS_NUMBERS,
+        ),
+    ),
+    variables=(MACHINE, RUNS, STATE_TABLE),
+    executions=("DescribeExecution",),
+)
+
 # This function serves the plans below. Routes of other modules that check a run's input share it: those for schedules,
 # and the comparison of two versions. It reads what the states StartRun and ReservePrivacy check, the devices, and the
 # records of recent rounds, but no example. It writes only schedules and the results of comparisons, and can neither
@@ -169,19 +185,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("run_not_found", *STORED),
         scopes=WATCHERS,
         query=queries.RunQuery,
-        function=Function(
-            access=Access(
-                runs=Objects(reads=(patterns.RUN, *RECORDS)),
-                state_table=(
-                    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
-                    Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
-                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
-                    *READS_NUMBERS,
-                ),
-            ),
-            variables=(MACHINE, RUNS, STATE_TABLE),
-            executions=("DescribeExecution",),
-        ),
+        function=GET_RUN,
     ),
     "StopRun": ApiRoute(
         "POST /runs/{run}/stop",

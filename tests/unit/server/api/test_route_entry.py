@@ -39,7 +39,7 @@ DEVICES = [path for path in EVENTS if "device" in path.stem]
 CONTRIBUTIONS = [
     path
     for path in EVENTS
-    if path.stem in {"list_tasks", "get_next_task", "add_heartbeat", "add_update", "add_evaluation"}
+    if path.stem in {"list_tasks", "get_next_task", "add_heartbeat", "add_update", "add_evaluation", "get_outcome"}
 ]
 #: test_site_events.py uses these in sequence.
 SITES = [path for path in EVENTS if "site" in path.stem]
