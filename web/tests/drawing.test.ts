@@ -7,7 +7,7 @@ import { Failure } from "../src/failures";
 import { type Drawing, imageOf, LETTERS, type Line, PAPER, SIDE } from "../src/learn/drawing";
 import { Drawings } from "../src/learn/drawings";
 import { examplesOf, type Handwriting, handwritingOf, knownDrawings } from "../src/learn/handwriting";
-import { leafOf } from "../src/learn/leaf";
+import { drawingsIn, leafOf } from "../src/learn/leaf";
 import { bytesWords, countWords, lossWords, nextLetter } from "../src/learn/words";
 
 beforeEach(() => {
@@ -224,5 +224,30 @@ test.each([
 
 test("formats sizes and losses", () => {
   expect([bytesWords(471_392), bytesWords(26_414_840)]).toEqual(["472 kB", "26.4 MB"]);
-  expect(lossWords([3.914, 2, 0.8])).toBe("Training loss: 3.91 in the first step, 0.80 in the last of 3.");
+  expect(lossWords(2, [3.914, 2, 0.8])).toBe(
+    "Training loss in round 2: 3.91 in the first step, 0.80 in the last of 3.",
+  );
+});
+
+const EVERY_LEVEL = Uint8Array.from({ length: SIDE * SIDE }, (_, at) => at % 256);
+
+test("a saved file gives the same drawings again", () => {
+  const drawings = ["7", "β"].map((letter) => ({ letter, pixels: EVERY_LEVEL }));
+  expect(drawingsIn(leafOf(drawings.map((drawing, id) => ({ id, ...drawing }))))).toEqual(drawings);
+});
+
+const WHITE = Array(SIDE * SIDE).fill(1);
+const fileOf = (x: unknown[], y: unknown[]) => JSON.stringify({ user_data: { me: { x, y } } });
+
+test.each([
+  ["a photograph", "not JSON"],
+  ["[]", "the file is not an object"],
+  [JSON.stringify({ user_data: { one: {}, other: {} } }), "it has 2 writers, not one"],
+  [fileOf([WHITE], []), "it has 1 images and 0 labels"],
+  [fileOf([WHITE], [62]), "label 1 is not one character"],
+  [fileOf([WHITE, [1]], [0, 0]), "image 2 is not 28 x 28 numbers from 0 to 1"],
+  [fileOf([WHITE.with(5, 255)], [0]), "image 1 is not 28 x 28 numbers from 0 to 1"],
+])("a file with other content is refused: %#", (file, detail) => {
+  const facts = expect.objectContaining({ detail });
+  expect(() => drawingsIn(file)).toThrow(expect.objectContaining({ kind: "not-drawings", facts }));
 });

@@ -1,18 +1,26 @@
 /** Taking part in rounds: requests, uploads, and the handling of failures. `fetch` is replaced by a fake service. */
 
+import "fake-indexeddb/auto";
 import { createHash } from "node:crypto";
+import { IDBFactory } from "fake-indexeddb";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Api } from "../src/api";
 import { Failure, type FailureKind } from "../src/failures";
 import { availability } from "../src/learn/availability";
 import { Contributions } from "../src/learn/contributions";
+import { Delivery } from "../src/learn/delivery";
 import { type Drawing, PAPER, SIDE } from "../src/learn/drawing";
 import { type Handwriting, handwritingOf } from "../src/learn/handwriting";
 import { Learner, type RoundResult, type State } from "../src/learn/learner";
+import { followOutcomes } from "../src/learn/outcomes";
+import { type Entry, SentRecord } from "../src/learn/record";
+import { StoredLog } from "../src/learn/record_store";
+import { newestWords, runWords, titleWords } from "../src/learn/record_words";
+import { listRecognised } from "../src/learn/report";
 import { FEATURES, parseTicket } from "../src/learn/ticket";
 import type { Trainer } from "../src/learn/trainer";
 import type { Job, Trained } from "../src/learn/training";
-import { endedWords, stateWords } from "../src/learn/words";
+import { failedWords, stateWords } from "../src/learn/words";
 import { cases } from "./golden";
 
 const AT = "https://runs.example/";
@@ -34,7 +42,8 @@ const DRAWINGS: readonly Drawing[] = ["A", "b", "?"].map((letter, id) => ({
 }));
 const TRAINED: Trained = {
   update: UPDATE,
-  masked: false,
+  header: { num_examples: "2" },
+  encoding: "plain",
   sent: [],
   examples: 2,
   loss: 1.5,
@@ -80,7 +89,9 @@ function ticket(round = 1): object {
 /** The requests that were sent: "METHOD path", and the body. */
 let requests: { what: string; body: string }[];
 /** Responses by the last part of the path. The last one of each list is repeated. */
-let answers: Record<"next" | "heartbeat" | "updates" | "put", Reply[]>;
+let answers: Record<"next" | "heartbeat" | "updates" | "put" | "outcome", Reply[]>;
+/** Called when a request has reached the service, with the number of those of its kind. It may throw, or wait. */
+let arrived: (kind: string, count: number, request: RequestInit) => unknown;
 let offline: boolean;
 let states: State[];
 let ended: RoundResult[];
@@ -100,7 +111,10 @@ beforeEach(() => {
       [200, { counted: true, upload: null }],
     ],
     put: [[200, null]],
+    outcome: [],
   };
+  arrived = () => undefined;
+  vi.stubGlobal("indexedDB", new IDBFactory());
   train = async () => TRAINED;
   leaving = new AbortController();
   vi.stubGlobal("navigator", { onLine: true });
@@ -113,25 +127,42 @@ afterEach(() => {
 });
 
 async function answered(url: string, request: RequestInit): Promise<Response> {
+  request.signal?.throwIfAborted();
   const method = request.method ?? "GET";
   const path = url.replace("https://page.example/api", "").replace(AT, "s3:");
   requests.push({ what: `${method} ${path}`, body: await new Response(request.body ?? "").text() });
   if (method === "GET" && path.startsWith("s3:")) {
+    await arrived(path, 1, request);
     return new Response(FILES[path.slice(3)]);
   }
   if (offline) {
     throw new TypeError("Failed to fetch");
   }
-  const kind = method === "PUT" ? "put" : (/(next|heartbeat|updates)/.exec(path)?.[1] as keyof typeof answers);
+  const kind = method === "PUT" ? "put" : (/(next|heartbeat|updates|outcome)/.exec(path)?.[1] as keyof typeof answers);
+  await arrived(kind, requests.filter(({ what }) => what === `${method} ${path}`).length, request);
   const replies = answers[kind];
   const [status, body, headers] = (replies.length > 1 ? replies.shift() : replies[0]) as Reply;
   return new Response(body === null ? null : JSON.stringify(body), { status, headers: headers ?? {} });
 }
 
-/** Take part until `most` pauses were made. */
-async function takePart(most = 2, drawings = DRAWINGS): Promise<void> {
+function newContributions(): Contributions {
   const signer = { accessToken: async () => "token", forget: () => undefined };
-  const api = new Api("https://page.example/api", signer, undefined, () => !offline);
+  return new Contributions(new Api("https://page.example/api", signer, undefined, () => !offline), () =>
+    "0f".repeat(16),
+  );
+}
+
+/** Return the record as a newly loaded page has it. */
+async function openRecord(person = "ada"): Promise<SentRecord> {
+  const record = new SentRecord(new StoredLog(person), () => undefined);
+  await record.refresh();
+  return record;
+}
+
+/** Take part with a newly loaded page, until `most` pauses were made. */
+async function takePart(most = 2, drawings = DRAWINGS): Promise<void> {
+  const contributions = newContributions();
+  const delivery = new Delivery(contributions, await openRecord());
   const trainer: Pick<Trainer, "train"> = {
     train: (job, signal) => {
       jobs.push(job);
@@ -142,7 +173,7 @@ async function takePart(most = 2, drawings = DRAWINGS): Promise<void> {
     changed: (state: State) => void states.push(state),
     ended: (round: RoundResult) => void ended.push(round),
   };
-  const learner = new Learner(new Contributions(api, () => "0f".repeat(16)), trainer, listener, async (seconds) => {
+  const learner = new Learner(contributions, delivery, trainer, listener, async (seconds) => {
     pauses.push(seconds);
     if (pauses.length === most) {
       leaving.abort();
@@ -265,7 +296,7 @@ const endless = (_: Job, signal: AbortSignal) =>
 
 /** Take part with fake timers, and a ticket that is valid for `seconds`, until training has begun. */
 async function trainingFor(seconds: number): Promise<{ readonly over: Promise<void> }> {
-  vi.useFakeTimers();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
   answers.next = [[200, { ...ticket(), seconds }], NOTHING];
   let over = Promise.resolve();
   await new Promise<void>((begun) => {
@@ -287,15 +318,18 @@ test("sends heartbeats during training, and stops when the round has ended", asy
   await over;
   expect(requests.filter(({ what }) => what.endsWith("/heartbeat"))).toHaveLength(3);
   expect(failures()).toEqual(["update-late"]);
-  expect(endedWords(ended[0] as RoundResult)).toBe(
-    "Round 1: This browser's update arrived after the end of the round, so it does not count. Nothing else is lost.",
+  expect(failedWords(1, ended[0]?.failure as Failure)).toBe(
+    "Round 1: The round ended before this browser was ready, so no update was sent.",
   );
 });
 
 test("sends no heartbeat during an offer", async () => {
-  const signer = { accessToken: async () => "token", forget: () => undefined };
-  const contributions = new Contributions(new Api("https://page.example/api", signer), () => "0f".repeat(16));
+  const contributions = newContributions();
+  const { signal } = leaving;
   const parsed = parseTicket(ticket());
+  const record = await openRecord();
+  const delivery = new Delivery(contributions, record);
+  const parcel = await delivery.pack(parsed, TRAINED, signal);
   let respond: () => void = () => undefined;
   const waits = new Promise<void>((resolve) => {
     respond = resolve;
@@ -307,9 +341,9 @@ test("sends no heartbeat during an offer", async () => {
     }
     return response;
   });
-  const heartbeat = contributions.heartbeat(parsed);
-  const sent = contributions.send(parsed, TRAINED, "hash");
-  await contributions.heartbeat(parsed);
+  const heartbeat = contributions.heartbeat(parsed, signal);
+  const sent = delivery.send(parcel, signal);
+  await contributions.heartbeat(parsed, signal);
   await new Promise((resolve) => setTimeout(resolve));
   expect(requests.map(({ what }) => what)).toEqual(["POST /rounds/femnist%2Frun%2F1/heartbeat"]);
   respond();
@@ -363,7 +397,8 @@ test.each([
 });
 
 test("asks for no work without drawings that the task knows", async () => {
-  expect(await kindOf(takePart(2, DRAWINGS.slice(2)))).toBe("no-drawings");
+  expect(await kindOf(takePart(2, DRAWINGS.slice(2)))).toBe("drawings-unknown");
+  expect(await kindOf(takePart(2, []))).toBe("no-drawings");
   expect(requests).toEqual([]);
 });
 
@@ -399,4 +434,227 @@ test("declines a ticket that requires an unknown feature, and names an invalid f
   );
   expect(wrong({ settings: { ...settings, clip_norm: "1" } })).toThrow("ticket.settings.clip_norm is not a number");
   expect(wrong({ seed: undefined })).toThrow("ticket.seed is not a number");
+});
+
+// --- the record
+
+const SHA256 = createHash("sha256").update(UPDATE).digest("hex");
+const titles = async () =>
+  (await openRecord()).entries.map((entry) => titleWords(entry).replace("Round 1 of run: ", ""));
+const sentKinds = () =>
+  requests.filter(({ what }) => !what.startsWith("GET")).map(({ what }) => what.split(/[/:]/).at(-1));
+
+/** The requests of an update, and what the record says if the page hears no more from that one on. */
+const STEPS = [
+  { kind: "updates", count: 1, title: "not sent, not counted", sent: ["updates"] },
+  { kind: "put", count: 1, title: "possibly sent, not counted", sent: ["updates", "here"] },
+  { kind: "updates", count: 2, title: "sent, not confirmed", sent: ["updates", "here", "updates"] },
+];
+
+/** Do something when a step's request has reached the service, and lose the answer. */
+function at(step: { kind: string; count: number }, act: (request: RequestInit) => unknown): void {
+  arrived = async (kind, count, request) => {
+    if (kind === step.kind && count === step.count) {
+      await act(request);
+      throw new TypeError("Failed to fetch");
+    }
+  };
+}
+
+function reload(): void {
+  leaving = new AbortController();
+  pauses = [];
+  arrived = () => undefined;
+}
+
+test("the record has every number that was sent, for its account only", async () => {
+  await takePart();
+  const { entries, asked } = await openRecord();
+  const offer = JSON.parse(requests.find(({ what }) => what.endsWith("updates"))?.body ?? "");
+  expect(entries.map((entry) => ({ ticket: entry.ticket, ...entry.offer }))).toEqual([offer]);
+  expect(asked).toMatchObject([{ task: "femnist", numbers: { examples: 2 } }]);
+  const { id } = entries[0] as Entry;
+  expect(await (await openRecord()).findFile(id)).toEqual(UPDATE);
+  expect(await titles()).toEqual(["sent, accepted"]);
+  const other = await openRecord("bob");
+  expect([other.entries, other.asked, await other.findFile(id)]).toEqual([[], [], null]);
+});
+
+test.each(STEPS)("the record is stored before a request begins: $kind $count", async (step) => {
+  let stored: string[] = [];
+  at(step, async () => {
+    stored = await titles();
+  });
+  await takePart(1);
+  expect(stored).toEqual([step.title]);
+});
+
+test.each(STEPS)("a stop aborts the request, and only hands the ticket back: $kind $count", async (step) => {
+  let isAborted = false;
+  at(step, ({ signal }) => {
+    leaving.abort();
+    isAborted = signal?.aborted === true;
+  });
+  await takePart();
+  await vi.waitFor(() => expect(sentKinds()).toEqual([...step.sent, "heartbeat"]));
+  expect([isAborted, await titles()]).toEqual([true, [step.title]]);
+});
+
+test.each([
+  [STEPS[0], "not sent, not counted"],
+  [STEPS[1], "sent, not counted"],
+])("nothing follows an answer that arrives after a stop: %#", async (step, title) => {
+  arrived = (kind) => kind === step?.kind && leaving.abort();
+  await takePart();
+  await vi.waitFor(() => expect(sentKinds()).toEqual([...(step?.sent ?? []), "heartbeat"]));
+  expect(await titles()).toEqual([title]);
+});
+
+test("an update that was uploaded before the network went is sent and not counted", async () => {
+  arrived = (kind) => kind === "put" && vi.stubGlobal("navigator", { onLine: false });
+  await takePart(1);
+  expect(await titles()).toEqual(["sent, not counted"]);
+});
+
+test("an update that is ready without a network is not in the record", async () => {
+  train = async () => {
+    vi.stubGlobal("navigator", { onLine: false });
+    return TRAINED;
+  };
+  await takePart(1);
+  expect(await titles()).toEqual([]);
+});
+
+test("nothing is sent that cannot be recorded", async () => {
+  train = async () => {
+    vi.stubGlobal("indexedDB", undefined);
+    return TRAINED;
+  };
+  expect(await kindOf(takePart())).toBe("record-failed");
+  expect(sentKinds()).not.toContain("updates");
+});
+
+test.each(STEPS.slice(1))("after a reload the same file is sent, and no second one: $kind $count", async (step) => {
+  const [upload, counted] = answers.updates as [Reply, Reply];
+  at(step, () => leaving.abort());
+  await takePart();
+  reload();
+  answers.next = [[200, ticket()], NOTHING];
+  answers.updates = [upload, counted];
+  train = async () => ({ ...TRAINED, update: new TextEncoder().encode("other masks") });
+  await takePart();
+  expect(requests.filter(({ what }) => what.startsWith("PUT")).map(({ body }) => body)).toEqual([
+    "an update",
+    "an update",
+  ]);
+  expect([jobs.length, await titles()]).toEqual([1, ["sent, accepted"]]);
+});
+
+test("an expired session at the confirmation leaves the update uncounted", async () => {
+  answers.updates = [answers.updates[0] as Reply, refusal(401, "unauthorized")];
+  expect(await kindOf(takePart())).toBe("session-over");
+  expect(await titles()).toEqual(["sent, not counted"]);
+});
+
+test("a download that stalls beyond the deadline ends the round, and nothing was sent", async () => {
+  answers.next = [[200, { ...ticket(), seconds: 0.01 }], NOTHING];
+  arrived = (kind) => kind === "s3:weights" && new Promise(() => undefined);
+  await takePart();
+  expect(ended).toMatchObject([{ isRecorded: false, failure: { kind: "update-late" } }]);
+  expect([sentKinds(), await titles()]).toEqual([[], []]);
+});
+
+const outcome = (state: string, more: object = {}): Reply => [200, { state, run_status: "RUNNING", ...more }];
+const ENDED = { run_status: "SUCCEEDED", model_version: 4 };
+
+/** Follow the outcomes with a newly loaded page, and return its sentences about the newest update and the run. */
+async function follow(...replies: Reply[]): Promise<string> {
+  answers.outcome = replies;
+  const record = await openRecord();
+  await followOutcomes(newContributions(), record, new AbortController().signal, async () => undefined);
+  return `${newestWords(record.entries.at(-1) as Entry)} ${runWords("run", record.findRun("run"))}`.trim();
+}
+
+test.each<[string, Reply[], string]>([
+  [
+    "counted",
+    [
+      outcome("open"),
+      [503, null],
+      outcome("accepted", { sha256: SHA256 }),
+      outcome("counted", { sha256: SHA256, ...ENDED }),
+    ],
+    "your update counts. Thank you. The run run has ended, and has published version 4 of the model.",
+  ],
+  ["missed", [outcome("missed", ENDED)], "was sent. The round was completed without it."],
+  ["refused", [outcome("refused", { reason: "its seed is invalid", ...ENDED })], "refused it. Its reason: its seed"],
+  ["replaced", [outcome("counted", { sha256: "0".repeat(64), ...ENDED })], "has another update of this browser"],
+  [
+    "stopped",
+    [outcome("accepted", { sha256: SHA256, run_status: "FAILED" })],
+    "unless the run is resumed. The run run stopped",
+  ],
+  ["forgotten", [refusal(404, "ticket_unknown")], "no longer knows whether it counted."],
+])("a page learns later what became of an update whose confirmation was lost: %s", async (_, replies, words) => {
+  at({ kind: "updates", count: 2 }, () => leaving.abort());
+  await takePart();
+  expect(await follow(...replies)).toContain(words);
+  expect(sentKinds().filter((kind) => kind === "updates")).toHaveLength(2);
+});
+
+test("an update counts after its run was resumed, and then nothing more is asked", async () => {
+  await takePart();
+  await follow(outcome("accepted", { sha256: SHA256, run_status: "ABORTED" }));
+  expect(await titles()).toEqual(["sent, not counted"]);
+  await follow(outcome("counted", { sha256: SHA256, ...ENDED }));
+  requests = [];
+  expect(await follow()).toContain("your update counts");
+  expect(requests).toEqual([]);
+});
+
+test("an update that was only announced does not take the outcome of an equal later one", async () => {
+  at({ kind: "updates", count: 1 }, () => leaving.abort());
+  await takePart();
+  reload();
+  answers.next = [[200, ticket()], NOTHING];
+  await takePart();
+  await follow(outcome("counted", { sha256: SHA256, ...ENDED }));
+  expect(await titles()).toEqual(["not sent, not counted", "sent, counted"]);
+});
+
+test("old news from a slow tab undoes nothing", async () => {
+  at({ kind: "put", count: 1 }, () => leaving.abort());
+  await takePart();
+  const slow = await openRecord();
+  await follow(outcome("counted", { sha256: SHA256, ...ENDED }));
+  await slow.noteOutcome((slow.entries[0] as Entry).id, { state: "accepted" });
+  expect(await titles()).toEqual(["sent, counted"]);
+});
+
+test("only an account's oldest files make room, and the newest is kept whatever its size", async () => {
+  const [ada, bob] = [new StoredLog("ada", 20), new StoredLog("bob", 20)];
+  const sizes = (ids: string) => Promise.all([...ids].map(async (id) => (await ada.findFile(id))?.length ?? null));
+  await bob.addFile("z", new Uint8Array(10));
+  for (const id of "cba") {
+    await ada.addFile(id, new Uint8Array(10));
+  }
+  expect(await sizes("cba")).toEqual([null, 10, 10]);
+  await ada.addFile("d", new Uint8Array(30));
+  expect(await sizes("bad")).toEqual([null, null, 30]);
+  expect(await bob.findFile("z")).toHaveLength(10);
+});
+
+test("the figure after a round comes only from the very next round of the same run", () => {
+  const updates = [
+    ["old", 2, 0.9],
+    ["run", 1, 0.1],
+    ["run", 3, 0.3],
+    ["run", 4, 0.4],
+  ] as const;
+  const rows = listRecognised(updates.map(([run, round, before]) => ({ run, round, before, after: 1 })));
+  expect(rows.map(({ round, afterRound }) => [round, afterRound])).toEqual([
+    [4, null],
+    [3, 0.4],
+    [1, null],
+  ]);
 });

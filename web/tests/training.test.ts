@@ -238,7 +238,8 @@ describe("a job", () => {
     const { __metadata__: metadata, ...tensors } = JSON.parse(new TextDecoder().decode(done.update.subarray(8, end)));
     const size = 6 * spec.weights.reduce((sum, { shape }) => sum + shape.reduce((one, other) => one * other, 1), 0);
     expect(tensors).toEqual({ masked: { dtype: "U8", shape: [size], data_offsets: [0, size] } });
-    expect([metadata.num_examples, metadata.mask_seed.length, done.masked]).toEqual(["50", 152, true]);
+    expect([metadata.num_examples, metadata.mask_seed.length, done.encoding]).toEqual(["50", 152, "masked"]);
+    expect(done.header).toEqual(metadata);
   });
 
   test("the update of a private round has new noise each time, and not the number of examples", async () => {

@@ -60,14 +60,15 @@ export class GuessView {
     }
     const [guess] = await this.guesser.guess([subject]);
     if (guess !== undefined) {
-      this.#show(guess, guessWords(guess, subject.saved));
+      this.#show(guess, guessWords(guess, subject.saved), !subject.saved);
     } else {
       this.#outdated = true; // the model has turned out to be closed
     }
   }
 
-  #show(guess: Guess | null, words: string): void {
-    block("guess-letter").textContent = guess?.candidates[0]?.letter ?? "?";
+  #show(guess: Guess | null, words: string, isOnPad = false): void {
+    // On a phone this letter is in a corner of the pad. On an empty pad it would look like a request to draw it.
+    block("guess-letter").textContent = (isOnPad ? guess?.candidates[0]?.letter : undefined) ?? "?";
     block("guess-list").replaceChildren(...(guess?.candidates.slice(0, LISTED).map(row) ?? []));
     setText(block("guess-words"), words);
   }

@@ -39,6 +39,8 @@ interface Held {
 
 export class Guesser {
   #held: Held | null = null;
+  /** The task and version that were asked for last, so that the same ones are not downloaded again. */
+  #published = "";
   /** The worker answers one question at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -47,18 +49,21 @@ export class Guesser {
     private readonly worker: Pick<Trainer, "guess">,
   ) {}
 
-  /**
-   * True if the published version is closed for downloads, so that there is no model before this browser's first round.
-   */
-  isClosed = false;
-
   get hasModel(): boolean {
     return this.#held !== null;
   }
 
+  get isTrained(): boolean {
+    return this.#held !== null && "round" in this.#held.source;
+  }
+
   /** Use a task's published version, which is downloaded for the first guess. With null there is no model. */
   usePublished(task: string, version: number | null): void {
-    this.isClosed = false;
+    const published = `${task}/${version}`;
+    if (published === this.#published && this.hasModel && !this.isTrained) {
+      return;
+    }
+    this.#published = published;
     this.#held = version === null ? null : { source: { version }, load: () => this.#download(task, version) };
   }
 
@@ -88,7 +93,7 @@ export class Guesser {
         throw error;
       }
       if (this.#held === held) {
-        [this.#held, this.isClosed] = [null, true];
+        this.#held = null;
       }
       return [];
     }

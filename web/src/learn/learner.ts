@@ -1,11 +1,12 @@
 /** Takes part in rounds: repeatedly asks for work, trains, and sends the update. */
 
 import type { ModelFile } from "../api";
-import { downloadChecked, sha256 } from "../device/store";
+import { downloadChecked } from "../device/store";
 import { Failure, type FailureKind, failureOf } from "../failures";
 import { isTemporary, type Pause, poll } from "../retrying";
 import { availability } from "./availability";
 import type { Contributions } from "./contributions";
+import type { Delivery, Parcel } from "./delivery";
 import type { Drawing } from "./drawing";
 import { examplesOf, type Handwriting, handwritingIn, knownDrawings } from "./handwriting";
 import type { Step } from "./steps";
@@ -25,13 +26,15 @@ export type State =
   | { readonly kind: "cut-off"; readonly failure: Failure }
   | { readonly kind: "fetching"; readonly round: number }
   | { readonly kind: "training"; readonly round: number; readonly step: Step | null }
-  | { readonly kind: "sending"; readonly round: number; readonly trained: Trained };
+  | { readonly kind: "sending"; readonly round: number };
 
 /** The result of a round for this browser. */
 export interface RoundResult {
   readonly ticket: Ticket;
-  /** Null if training did not finish. */
+  /** Null if training did not finish, or if an earlier update was sent. */
   readonly trained: Trained | null;
+  /** True if the record has an update of this attempt, and so says what has become of it. */
+  readonly isRecorded: boolean;
   /** Null if the update was accepted. */
   readonly failure: Failure | null;
 }
@@ -60,6 +63,7 @@ export class Learner {
 
   constructor(
     private readonly contributions: Contributions,
+    private readonly delivery: Delivery,
     private readonly trainer: Pick<Trainer, "train">,
     private readonly listener: Listener,
     private readonly pause?: Pause,
@@ -82,9 +86,9 @@ export class Learner {
   async #turn(task: Handwriting, drawings: readonly Drawing[], signal: AbortSignal): Promise<number> {
     const count = knownDrawings(drawings, task, drawings.length).length;
     if (count === 0) {
-      throw new Failure("no-drawings");
+      throw new Failure(drawings.length === 0 ? "no-drawings" : "drawings-unknown");
     }
-    const next = await this.contributions.next(task.task, await availability(count));
+    const next = await this.delivery.askForWork(task.task, await availability(count), signal);
     if (signal.aborted) {
       return 0;
     }
@@ -95,6 +99,9 @@ export class Learner {
     const received = Date.now();
     const ended = await this.#round(next, drawings, signal);
     this.listener.ended(ended);
+    if (signal.aborted) {
+      return 0;
+    }
     this.listener.changed({ kind: "asking" });
     // Until the deadline the service would return the same ticket, and training would fail in the same way.
     const astray = ended.failure?.kind === "training-astray";
@@ -109,20 +116,25 @@ export class Learner {
     const deadline = setTimeout(() => roundEnd.abort(new Failure("update-late")), ticket.seconds * 1000);
     const heartbeat = setInterval(() => void this.#sendHeartbeat(ticket, roundEnd), ticket.heartbeat_seconds * 1000);
     let trained: Trained | null = null;
+    let parcel: Parcel | null = null;
     try {
-      trained = await this.#train(ticket, drawings, roundEnd.signal);
-      this.listener.changed({ kind: "sending", round: ticket.round, trained });
-      await this.contributions.send(ticket, trained, await sha256(trained.update));
-      return { ticket, trained, failure: null };
+      parcel = await this.delivery.findUnfinished(ticket);
+      if (parcel === null) {
+        trained = await this.#train(ticket, drawings, roundEnd.signal);
+        parcel = await this.delivery.pack(ticket, trained, roundEnd.signal);
+      }
+      this.#show({ kind: "sending", round: ticket.round }, roundEnd.signal);
+      await this.delivery.send(parcel, roundEnd.signal);
+      return { ticket, trained, isRecorded: true, failure: null };
     } catch (error) {
-      const failure = failureOf(error);
+      const failure = failureOf(roundEnd.signal.aborted ? roundEnd.signal.reason : error);
       if (signal.aborted || failure.kind === "training-astray" || !ROUND_FAILURES.has(failure.kind)) {
         this.contributions.handBack(ticket);
       }
       if (signal.aborted || !ROUND_FAILURES.has(failure.kind)) {
         throw failure;
       }
-      return { ticket, trained, failure };
+      return { ticket, trained, isRecorded: parcel !== null, failure };
     } finally {
       signal.removeEventListener("abort", leave);
       clearTimeout(deadline);
@@ -132,21 +144,28 @@ export class Learner {
 
   async #train(ticket: Ticket, drawings: readonly Drawing[], signal: AbortSignal): Promise<Trained> {
     const { round, max_examples: maxExamples } = ticket;
-    this.listener.changed({ kind: "fetching", round });
-    const [program, spec, weights] = await Promise.all([
+    this.#show({ kind: "fetching", round }, signal);
+    const files = Promise.all([
       this.#cachedFile({ name: "program", ...ticket.program }),
       this.#cachedFile({ name: "spec", ...ticket.spec }),
       downloadChecked({ name: "weights", ...ticket.weights }),
     ]);
+    const [program, spec, weights] = await untilAborted(files, signal);
     const current = handwritingIn(spec); // the task's description may have changed since the page loaded it
     const examples = examplesOf(knownDrawings(drawings, current, maxExamples), current);
     if (examples.y.length === 0) {
-      throw new Failure("no-drawings");
+      throw new Failure("drawings-unknown");
     }
-    this.listener.changed({ kind: "training", round, step: null });
+    this.#show({ kind: "training", round, step: null }, signal);
     return this.trainer.train({ ticket, program, spec, weights, examples }, signal, (step) =>
       this.listener.changed({ kind: "training", round, step }),
     );
+  }
+
+  /** Report that a step of a round begins. Throws the signal's reason if it must not. */
+  #show(state: State, signal: AbortSignal): void {
+    signal.throwIfAborted();
+    this.listener.changed(state);
   }
 
   async #cachedFile(file: ModelFile): Promise<Uint8Array> {
@@ -161,7 +180,7 @@ export class Learner {
    */
   async #sendHeartbeat(ticket: Ticket, roundEnd: AbortController): Promise<void> {
     try {
-      await this.contributions.heartbeat(ticket);
+      await this.contributions.heartbeat(ticket, roundEnd.signal);
     } catch (error) {
       const failure = failureOf(error);
       if (!isTemporary(failure)) {
@@ -169,4 +188,12 @@ export class Learner {
       }
     }
   }
+}
+
+/** Wait for `work`, but throw the signal's reason as soon as it is aborted. */
+function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason));
+    work.then(resolve, reject);
+  });
 }

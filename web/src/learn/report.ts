@@ -1,78 +1,55 @@
-/** Reports the results of rounds: how well the model recognises the user's drawings, and the data that were sent. */
+/** Reports how training goes: the loss of the current round, and how well the model recognises the user's drawings. */
 
-import { bars, curve } from "../page/charts";
-import { block, breakable, button, make, newElement, rowHead } from "../page/elements";
-import { saveFile } from "../page/saving";
+import { curve } from "../page/charts";
+import { block, make, newElement, rowHead } from "../page/elements";
 import { percent } from "../page/words";
-import type { RoundResult } from "./learner";
-import type { SentTensor, Trained } from "./training";
-import { bytesWords, lossWords } from "./words";
+import type { Update } from "./record";
+import { lossWords } from "./words";
+
+/** Fractions of the drawings that the model recognised. */
+export interface Recognised {
+  readonly round: number;
+  readonly before: number;
+  readonly after: number;
+  /** By the round's result, which this browser only gets if it trains in the very next round. */
+  readonly afterRound: number | null;
+}
 
 export class Report {
   readonly #learned = block("learned");
-  readonly #loss = block("loss");
-  readonly #lossWords = block("loss-words");
-  readonly #rounds = block("rounds");
-  readonly #sent = block("sent");
-  readonly #tensors = block("sent-tensors");
   #losses: number[] = [];
-  #last: Trained | null = null;
-  /** The cell for the global model's accuracy after the round, which is known when the next round begins. */
-  #open: { readonly run: string; readonly cell: HTMLElement } | null = null;
-
-  constructor() {
-    button("save-update").addEventListener("click", () => {
-      if (this.#last !== null) {
-        saveFile("update.safetensors", this.#last.update, "application/octet-stream");
-      }
-    });
-  }
+  #updateCount = 0;
 
   /** Add a step of the current round to the chart. */
-  step(loss: number, first: boolean): void {
+  step(round: number, loss: number, first: boolean): void {
     this.#losses = first ? [loss] : [...this.#losses, loss];
     this.#learned.hidden = false;
-    this.#loss.replaceChildren(curve(this.#losses));
-    this.#lossWords.textContent = lossWords(this.#losses);
+    block("loss").replaceChildren(curve(this.#losses));
+    block("loss-words").textContent = lossWords(round, this.#losses);
   }
 
-  ended({ ticket, trained, failure }: RoundResult): void {
-    if (trained === null) {
-      return;
+  /** Show the rounds of the newest update's run. */
+  showRounds(updates: readonly Update[]): void {
+    if (updates.length !== this.#updateCount) {
+      this.#updateCount = updates.length;
+      this.#learned.hidden = false;
+      block("rounds-table").hidden = false;
+      block("rounds-run").textContent = updates.at(-1)?.run ?? "";
+      block("rounds").replaceChildren(...listRecognised(updates).map(row));
     }
-    if (this.#open?.run === ticket.run_id) {
-      this.#open.cell.textContent = percent(trained.before);
-    }
-    const row = document.createElement("tr");
-    const after = newElement("td", failure === null ? "next round" : "-");
-    row.append(
-      rowHead(String(ticket.round)),
-      newElement("td", percent(trained.before)),
-      newElement("td", percent(trained.after)),
-      after,
-    );
-    this.#rounds.prepend(row);
-    this.#open = { run: ticket.run_id, cell: after };
-    if (failure === null) {
-      this.#showSent(trained);
-    }
-  }
-
-  #showSent(trained: Trained): void {
-    this.#last = trained;
-    block("sent-size").textContent = bytesWords(trained.update.length);
-    block("sent-masked").hidden = !trained.masked;
-    this.#tensors.replaceChildren(...trained.sent.map(row));
-    this.#sent.hidden = false;
   }
 }
 
-function row({ name, shape, most, counts }: SentTensor): HTMLElement {
-  const line = document.createElement("tr");
-  const chart = document.createElement("td");
-  chart.append(bars(counts));
-  const size = shape.length === 0 ? "1" : shape.join(" x ");
-  const part = make("th", { scope: "row" }, ...breakable(name));
-  line.append(part, newElement("td", size), newElement("td", `±${most.toPrecision(2)}`), chart);
-  return line;
+/** Return a row for each round of the newest update's run, newest first. */
+export function listRecognised(updates: readonly Pick<Update, "run" | "round" | "before" | "after">[]): Recognised[] {
+  const run = updates.at(-1)?.run;
+  const byRound = new Map(updates.filter((update) => update.run === run).map((update) => [update.round, update]));
+  return [...byRound.values()]
+    .map(({ round, before, after }) => ({ round, before, after, afterRound: byRound.get(round + 1)?.before ?? null }))
+    .reverse();
+}
+
+function row({ round, before, after, afterRound }: Recognised): HTMLElement {
+  const cells = [percent(before), percent(after), afterRound === null ? "-" : percent(afterRound)];
+  return make("tr", {}, rowHead(String(round)), ...cells.map((words) => newElement("td", words)));
 }

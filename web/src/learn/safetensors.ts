@@ -5,7 +5,7 @@
  * little-endian.
  */
 
-import { fields, list, number, text, Unexpected } from "../checks";
+import { type Fields, fields, list, number, text, Unexpected } from "../checks";
 
 const LENGTH_BYTES = 8;
 const METADATA = "__metadata__";
@@ -59,6 +59,23 @@ export function encode(
  * Return all tensors of a file by name. Throws `Unexpected` if the file is invalid, or has tensors other than float32.
  */
 export function decode(file: Uint8Array): Map<string, Tensor> {
+  const { header, data } = split(file);
+  const tensors = new Map<string, Tensor>();
+  for (const [name, value] of Object.entries(header)) {
+    if (name !== METADATA) {
+      tensors.set(name, tensorOf(name, value, data));
+    }
+  }
+  return tensors;
+}
+
+/** Return a file's metadata. Throws `Unexpected` if the file is invalid. */
+export function metadataOf(file: Uint8Array): Record<string, string> {
+  const metadata = fields(split(file).header[METADATA] ?? {}, METADATA);
+  return Object.fromEntries(Object.entries(metadata).map(([name, value]) => [name, text(value, name)]));
+}
+
+function split(file: Uint8Array): { readonly header: Fields; readonly data: Uint8Array } {
   const length =
     file.length < LENGTH_BYTES ? 0 : Number(new DataView(file.buffer, file.byteOffset).getBigUint64(0, true));
   const start = LENGTH_BYTES + length;
@@ -66,13 +83,7 @@ export function decode(file: Uint8Array): Map<string, Tensor> {
     throw new Unexpected("the file is shorter than it says");
   }
   const header = fields(JSON.parse(new TextDecoder().decode(file.subarray(LENGTH_BYTES, start))), "header");
-  const tensors = new Map<string, Tensor>();
-  for (const [name, value] of Object.entries(header)) {
-    if (name !== METADATA) {
-      tensors.set(name, tensorOf(name, value, file.subarray(start)));
-    }
-  }
-  return tensors;
+  return { header, data: file.subarray(start) };
 }
 
 function tensorOf(name: string, value: unknown, data: Uint8Array): Tensor {

@@ -1,7 +1,8 @@
-/** Lets users draw letters, and store, export and delete their drawings. */
+/** Lets users draw letters, and store, export, load and delete their drawings. */
 
-import { failureOf } from "../failures";
-import { block, button, element, setText } from "../page/elements";
+import { Failure, failureOf } from "../failures";
+import { FILE_BYTES } from "../limits";
+import { block, button, element, input, setText } from "../page/elements";
 import type { Notice } from "../page/notice";
 import { saveFile } from "../page/saving";
 import { Album } from "./album";
@@ -9,9 +10,9 @@ import { type Drawing, imageOf, LETTERS } from "./drawing";
 import type { Drawings } from "./drawings";
 import type { Subject } from "./guess_view";
 import type { Guess } from "./guesser";
-import { leafOf } from "./leaf";
+import { drawingsIn, leafOf } from "./leaf";
 import { Pad } from "./pad";
-import { changeWords, countWords, lettersWords, nextLetter } from "./words";
+import { changeWords, countWords, lettersWords, loadedWords, nextLetter } from "./words";
 
 const FILE = "my-drawings.json";
 
@@ -34,6 +35,8 @@ export class Sketchbook {
   readonly #album = new Album(
     (drawing) => void this.#change(() => this.store.delete([drawing]), `Deleted one ${drawing.letter}.`),
   );
+  /** Its messages are empty: they only make the other tabs load the drawings, so that none trains on deleted ones. */
+  readonly #tabs = new BroadcastChannel("edgetrain.drawings");
   #letters: readonly string[] = [];
   #drawings: readonly Drawing[] = [];
   /** Drawings in this browser that belong to no account. They are only counted, until a person takes them over. */
@@ -56,6 +59,15 @@ export class Sketchbook {
       void this.#change(() => store.claim(this.#unclaimed), "They are among your drawings now.");
       this.#letter.focus();
     });
+    const chooser = input("load-drawings");
+    chooser.addEventListener("change", () => {
+      const file = chooser.files?.[0];
+      chooser.value = ""; // or the same file could not be chosen again
+      if (file !== undefined) {
+        void this.#load(file);
+      }
+    });
+    this.#tabs.addEventListener("message", () => void this.#show(""));
     this.letters = LETTERS;
     this.#mark();
   }
@@ -94,7 +106,7 @@ export class Sketchbook {
 
   /** Load the drawings, which may have been changed in another tab. */
   async open(): Promise<void> {
-    await this.#change(async () => undefined, "");
+    await this.#show("");
     this.#letter.value = nextLetter(this.#letters, this.#drawings);
   }
 
@@ -111,10 +123,45 @@ export class Sketchbook {
     this.#letter.value = nextLetter(this.#letters, this.#drawings);
   }
 
-  /** Change the stored drawings, then load and show them. */
+  /** Add the drawings of a file, except those that are already here. */
+  async #load(file: File): Promise<void> {
+    let done = "";
+    try {
+      if (file.size > FILE_BYTES) {
+        throw new Failure("file-too-large");
+      }
+      const inFile = drawingsIn(await file.text());
+      const keyOf = ({ letter, pixels }: Omit<Drawing, "id">) => `${letter} ${pixels.join()}`;
+      const known = new Set((await this.store.all()).map(keyOf));
+      const added = inFile.filter((drawing) => !known.has(keyOf(drawing)));
+      for (const { letter, pixels } of added) {
+        await this.store.add(letter, pixels);
+      }
+      this.notice.clear();
+      done = loadedWords(added.length, inFile.length);
+    } catch (error) {
+      this.notice.show(failureOf(error));
+    }
+    // Some drawings may have been added before an error.
+    this.#tabs.postMessage(null);
+    await this.#show(done);
+  }
+
+  /** Change the stored drawings, then show them in all tabs. */
   async #change(work: () => Promise<unknown>, done: string): Promise<void> {
     try {
       await work();
+    } catch (error) {
+      this.notice.show(failureOf(error));
+      return;
+    }
+    this.#tabs.postMessage(null);
+    await this.#show(done);
+  }
+
+  /** Load and show the stored drawings. */
+  async #show(done: string): Promise<void> {
+    try {
       this.#drawings = await this.store.all();
       this.#unclaimed = await this.store.unclaimed();
     } catch (error) {
@@ -131,7 +178,7 @@ export class Sketchbook {
   }
 
   #deleteAll(drawings: readonly Drawing[]): void {
-    if (confirm(`Delete all ${drawings.length} drawings? They are not stored anywhere else.`)) {
+    if (confirm(`Delete all ${drawings.length} drawings? This page has no other copy.`)) {
       void this.#change(() => this.store.delete(drawings), "Deleted all drawings.");
       this.#letter.focus(); // the button with the focus is hidden now
     }

@@ -6,7 +6,8 @@ import type { Models } from "./guessing";
 import type { Examples } from "./handwriting";
 import { protect } from "./privacy";
 import { Program, parseProgramSpec, weightsIn } from "./program";
-import { decode, encode, type Tensor } from "./safetensors";
+import type { Update } from "./record";
+import { decode, encode, metadataOf, type Tensor } from "./safetensors";
 import { withOwnStatistics } from "./statistics";
 import { normOf, type Step, subtract, train } from "./steps";
 import type { Ticket } from "./ticket";
@@ -44,8 +45,8 @@ export interface SentTensor {
 export interface Trained {
   /** The safetensors file that is sent. */
   readonly update: Uint8Array<ArrayBuffer>;
-  /** True if the numbers in it are masked. */
-  readonly masked: boolean;
+  readonly header: Update["header"];
+  readonly encoding: Update["encoding"];
   readonly sent: readonly SentTensor[];
   readonly examples: number;
   readonly loss: number;
@@ -116,9 +117,12 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     const room = (maxAbsDelta * SUMMED) / examples.y.length;
     const excessive = sent.find(({ name, most }) => !(most <= (statistics.includes(name) ? room : maxAbsDelta)));
     checkBounds(excessive, normOf(delta.map(({ values }) => values)), ticket);
+    const update = await encodeUpdate({ tensors: delta, statistics, examples: examples.y.length }, ticket);
+    const unmasked = ticket.update_format === "int8" ? "rounded" : "plain";
     return {
-      update: await encodeUpdate({ tensors: delta, statistics, examples: examples.y.length }, ticket),
-      masked: Boolean(ticket.masks),
+      update,
+      header: metadataOf(update),
+      encoding: ticket.masks ? "masked" : unmasked,
       sent,
       examples: examples.y.length,
       loss: outcome.loss,

@@ -1,11 +1,12 @@
 /** Texts about learning. (Error messages are in `failures.ts`.) */
 
-import { messageFor } from "../failures";
+import { type Failure, messageFor } from "../failures";
 import { counted } from "../page/words";
 import { disconnectedWords } from "../retrying";
 import type { Drawing } from "./drawing";
 import type { Guess } from "./guesser";
-import type { RoundResult, State } from "./learner";
+import type { State } from "./learner";
+import type { Standing } from "./participation";
 
 export function countWords(count: number): string {
   return count === 0 ? "None yet." : `${counted(count, "drawing")}.`;
@@ -55,13 +56,23 @@ const WAITS_FOR: Readonly<Record<string, string>> = {
     "This round requires a feature that this page lacks. Reload the page to get its newest version; some rounds are only for devices.",
   trainer: "This task trains with its own Python code, which browsers cannot run. Devices and sites can.",
   learner: "This task learns from sums, which browsers do not compute. Devices and sites do.",
+  enrolment: "The current round is only for enrolled devices.",
+  program: "This task has no training program, so it has no rounds yet.",
   idle: "This device is busy. Training continues later.",
+};
+
+export const STANDINGS: Readonly<Record<Standing, string>> = {
+  none: "",
+  here: "Asking for work...",
+  elsewhere: "Learning was started in another tab of this browser.",
+  interrupted: "Learning was interrupted, so this browser does not take part now.",
+  stopped: "Stopped. This browser sends no further update.",
 };
 
 export function stateWords(state: State): string {
   switch (state.kind) {
     case "asking":
-      return "Asking for work...";
+      return STANDINGS.here;
     case "waiting":
       return WAITS_FOR[state.waitsFor ?? ""] ?? "Waiting for the next round. You can continue drawing.";
     case "cut-off":
@@ -75,10 +86,15 @@ export function stateWords(state: State): string {
   }
 }
 
-export function endedWords({ ticket, failure }: RoundResult): string {
-  return failure === null
-    ? `Round ${ticket.round}: your update counts. Thank you.`
-    : `Round ${ticket.round}: ${messageFor(failure).text}`;
+/** Say why this browser has no update for a round. */
+export function failedWords(round: number, failure: Failure): string {
+  return `Round ${round}: ${messageFor(failure).text}`;
+}
+
+/** "Loaded 3 drawings. You already had the other 2." */
+export function loadedWords(loaded: number, inFile: number): string {
+  const known = inFile - loaded;
+  return `Loaded ${counted(loaded, "drawing")}.${known === 0 ? "" : ` You already had ${known} of those in the file.`}`;
 }
 
 /** "470 kB" */
@@ -86,10 +102,10 @@ export function bytesWords(bytes: number): string {
   return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
 }
 
-/** "Training loss: 3.91 in the first step, 0.82 in the last of 12." */
-export function lossWords(losses: readonly number[]): string {
+/** "Training loss in round 2: 3.91 in the first step, 0.82 in the last of 12." */
+export function lossWords(round: number, losses: readonly number[]): string {
   const [first, last] = [losses.at(0), losses.at(-1)];
   return first === undefined || last === undefined
     ? ""
-    : `Training loss: ${first.toFixed(2)} in the first step, ${last.toFixed(2)} in the last of ${losses.length}.`;
+    : `Training loss in round ${round}: ${first.toFixed(2)} in the first step, ${last.toFixed(2)} in the last of ${losses.length}.`;
 }
