@@ -93,9 +93,10 @@ def test_drawings_train_a_masked_round(tab: Tab, player: Player) -> None:
     run = open_masked_round(player, tab.browser)
     tab.click("#join")
     tab.wait("#round-ended", "Round 1: your update counts")
-    assert tab.text("#sent-masked")
+    tab.click("#sent-updates summary")
+    tab.wait("#sent-updates", "Random numbers were added")
     check_masked_round(player, run, tab.browser, "browser")
-    tab.wait("#guess-letter", "7")  # the last drawing, which the model has just learned
+    tab.wait("#guess-words", "reads your last drawing as 7")  # which the model has just learned
 
 
 def test_the_page_of_a_run(tab: Tab, finished: str) -> None:

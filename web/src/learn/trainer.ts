@@ -1,6 +1,6 @@
 /** Runs the worker that trains or guesses. */
 
-import { Failure } from "../failures";
+import { Failure, type FailureKind } from "../failures";
 import type { Probabilities, Question } from "./guessing";
 import type { WorkerMessage } from "./messages";
 import type { Step } from "./steps";
@@ -40,7 +40,7 @@ export class Trainer {
       return await new Promise<Result>((resolve, reject) => {
         const options = { signal: finished.signal };
         signal.addEventListener("abort", () => reject(signal.reason), options);
-        worker.addEventListener("error", (event) => reject(failed(event.message)), options);
+        worker.addEventListener("error", (event) => reject(failureOfWorker(event)), options);
         worker.addEventListener(
           "message",
           ({ data }: MessageEvent<WorkerMessage>) => {
@@ -49,9 +49,7 @@ export class Trainer {
             } else if (data.kind !== "failed") {
               resolve(data);
             } else {
-              // The runtime is downloaded: without a network, it is a temporary failure that is retried.
-              const offline = data.why === "runtime-failed" && !navigator.onLine;
-              reject(new Failure(offline ? "offline" : data.why, { detail: data.said }));
+              reject(failed(data.why, data.said));
             }
           },
           options,
@@ -73,6 +71,12 @@ export class Trainer {
   }
 }
 
-function failed(detail: string): Failure {
-  return new Failure("training-failed", { detail });
+/** A worker whose file cannot be fetched reports a plain event, without a message. */
+function failureOfWorker(event: Event): Failure {
+  return event instanceof ErrorEvent ? failed("training-failed", event.message) : failed("runtime-failed", "no worker");
+}
+
+/** The worker and its runtime are downloaded: without a network, their lack is a temporary failure that is retried. */
+function failed(kind: FailureKind, detail: string): Failure {
+  return new Failure(kind === "runtime-failed" && !navigator.onLine ? "offline" : kind, { detail });
 }
