@@ -8,6 +8,8 @@ import { guessWords } from "./words";
 
 /** Number of classes that are listed. */
 const LISTED = 3;
+/** Whether a version is open for download is only known at the first guess. */
+const INVITATION = "Draw, and the model guesses in this browser, if it can be downloaded.";
 
 /** What the guess is about: the pad's image, or the last saved drawing if the pad is empty. */
 export interface Subject {
@@ -52,7 +54,7 @@ export class GuessView {
   async #guess(): Promise<void> {
     const subject = this.subject();
     if (!this.guesser.hasModel || subject === null) {
-      this.#show(null, this.guesser.hasModel ? "Draw, and the model guesses. It runs in this browser." : this.whyNot());
+      this.#show(null, this.guesser.hasModel ? INVITATION : this.whyNot());
       return;
     }
     if (block("guess-list").childElementCount === 0) {

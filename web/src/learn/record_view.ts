@@ -67,7 +67,7 @@ export class RecordView {
     save.addEventListener("click", () => this.#save(id, `${run}-round-${round}.safetensors`, save).catch(this.failed));
     return [
       table(`The figures that announce the update for ${task}, ${timeWords(at)}`, [
-        figure("Drawings", "num_examples", offer.num_examples),
+        figure(offer.loss === null ? "Always 1 in a private round" : "Drawings", "num_examples", offer.num_examples),
         figure("Training loss", "loss", offer.loss),
         figure("Seconds of training", "seconds", offer.seconds),
         figure("Bytes of the update", "size", offer.size),

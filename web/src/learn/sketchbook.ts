@@ -5,6 +5,7 @@ import { FILE_BYTES } from "../limits";
 import { block, button, element, input, setText } from "../page/elements";
 import type { Notice } from "../page/notice";
 import { saveFile } from "../page/saving";
+import { counted } from "../page/words";
 import { Album } from "./album";
 import { type Drawing, imageOf, LETTERS } from "./drawing";
 import type { Drawings } from "./drawings";
@@ -179,7 +180,7 @@ export class Sketchbook {
 
   #deleteAll(drawings: readonly Drawing[]): void {
     if (confirm(`Delete all ${drawings.length} drawings? This page has no other copy.`)) {
-      void this.#change(() => this.store.delete(drawings), "Deleted all drawings.");
+      void this.#change(() => this.store.delete(drawings), `Deleted ${counted(drawings.length, "drawing")}.`);
       this.#letter.focus(); // the button with the focus is hidden now
     }
   }
