@@ -197,7 +197,7 @@ def test_a_stop_in_any_tab_stops(
     held.wait()
     expect(other.locator("#learning")).to_have_text("Learning was started in another tab of this browser.")
     before = len(requests)
-    with tab.page.expect_request(lambda one: one.url.endswith("/heartbeat") and "has_stopped" in one.post_data_json):
+    with tab.page.expect_request(lambda one: one.url.endswith("/heartbeat") and "has_stopped" in str(one.post_data)):
         press_stop(tab.page if step == "offer" else other)
     held.release()
     for one in (tab.page, other):

@@ -170,7 +170,7 @@ def open_home(site: Site, tab: Page, responses: dict[str, Any]) -> list[str]:
     """Open the list of tasks with these responses, and return the list that collects its requests."""
     requests: list[str] = []
     tab.goto(f"{site.url}/#handwriting")
-    tab.wait_for_load_state("networkidle")
+    expect(tab.locator("#guess-words")).not_to_be_empty()  # that place has made its own requests
     tab.on("request", lambda request: requests.append(request.url) if "/api/" in request.url else None)
     tab.route(
         lambda url: urlsplit(url).path.removeprefix("/api") in responses,

@@ -3,10 +3,10 @@
 import { type Entry, hasReached, type Outcome, type Progress, type RunState } from "./record";
 
 const LEFT: Readonly<Record<Progress, string>> = {
-  offering: "The figures below may have reached the service. The update itself has not been sent.",
-  offered: "The figures below were sent. The update itself has not been sent.",
-  uploading: "The figures below were sent. The update's upload has begun, so some or all of it may have left too.",
-  uploaded: "The figures below and the update were sent.",
+  offering: "The figures that announce the update may have reached the service. The update itself has not been sent.",
+  offered: "The figures that announce the update were sent. The update itself has not been sent.",
+  uploading: "The update was announced and its upload has begun, so some or all of it may have left this device.",
+  uploaded: "The update was announced and sent.",
 };
 
 /** For each outcome of an update whose upload has begun: a label, and a sentence. */
