@@ -267,9 +267,7 @@ class Callers:
         self._ask("LaunchRun", "POST", "/runs", json=from_live, headers=self.administrator)
         self._ask("ListTasks", "GET", "/tasks", headers=self.contributor)
         browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10"
-        given_ticket = self._ask("GetNextTask", "GET", browser, headers=self.contributor).json()
-        outcome = f"/rounds/{given_ticket['round_id']}/outcome?ticket={given_ticket['ticket']}"
-        self._ask("GetRun", "GET", outcome, headers=self.contributor)
+        self._ask("GetNextTask", "GET", browser, headers=self.contributor)
         with refusal_of("GetNextTask"):
             ticket = next_ticket(device, DIGITS)
             spec = read_files(device, ticket)
@@ -277,6 +275,10 @@ class Callers:
         self._ask("ListRuns", "GET", "/runs?view=overview", headers=self.reviewer)
         live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
         assert live["waiting"]["places"] == 2
+        # The function has to read the ticket to know that it is the device's.
+        outcome = f"/rounds/{ticket.round_id}/outcome?ticket={ticket.ticket}"
+        if self.api.request("GET", outcome, headers=self.contributor).status_code != 403:
+            raise Refused("GetRun")
         self._ask("GetRunDetails", "GET", f"/runs/{run_id}/details", headers=self.operator)
         report = self._ask("WriteRunReport", "POST", f"/runs/{run_id}/report", headers=self.operator).json()
         self._fetch("WriteRunReport", report["url"])
