@@ -180,15 +180,6 @@ export class Api {
     });
   }
 
-  /** Fetch the newest published version of each task that has one. */
-  async newestVersions(): Promise<ReadonlyMap<string, number>> {
-    const { body } = await this.call("/models");
-    return parseResponse(() => {
-      const published = parseModels(body).filter(({ newest }) => newest !== null);
-      return new Map(published.map(({ task, newest }) => [text(task, "task"), number(newest, "newest")]));
-    });
-  }
-
   /** Fetch the tasks whose live version is a detector, on whichever endpoint. */
   async liveDetectors(): Promise<readonly string[]> {
     const { body } = await this.call("/predictions");
@@ -244,7 +235,8 @@ export class Api {
     let reply: Response;
     let body: unknown;
     try {
-      const signal = AbortSignal.timeout(REQUEST_MILLISECONDS);
+      const timeout = AbortSignal.timeout(REQUEST_MILLISECONDS);
+      const signal = request.signal ? AbortSignal.any([request.signal, timeout]) : timeout;
       reply = await this.fetching(`${this.url}${path}`, { ...request, headers, signal });
       body = parseJson(await reply.text());
     } catch (error) {

@@ -68,6 +68,9 @@ export type FailureKind =
   | "runtime-failed"
   | "device-failed"
   | "no-drawings"
+  | "drawings-unknown"
+  | "not-drawings"
+  | "record-failed"
   | "no-handwriting"
   | "no-guess"
   | "set-aside"
@@ -232,6 +235,15 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "device-failed": () =>
     retry("The model stopped working on this device. Try again, or switch it off: the service does not need it."),
   "no-drawings": () => plain("There are no drawings yet. Draw and save some first."),
+  "drawings-unknown": () => plain("None of your drawings shows a character that this model knows. Draw and save some."),
+  "not-drawings": ({ detail }) =>
+    plain(
+      `This file has no drawings that the page can read${detail ? ` (${detail})` : ""}. Choose one that it has saved.`,
+    ),
+  "record-failed": () =>
+    retry(
+      "This browser cannot keep the record of what it sends, and sends no update without it. Make room on this device, or allow the page to store data.",
+    ),
   "no-handwriting": () => plain("This service has no model for handwriting yet. Whoever runs it can add one."),
   "no-guess": () => plain("This model cannot guess in this browser. You can still draw, and take part in a round."),
   "set-aside": () =>
@@ -242,8 +254,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(
       "Too many new browsers have joined with your account today. Use one that has joined before, or try again tomorrow.",
     ),
-  "update-late": () =>
-    plain("This browser's update arrived after the end of the round, so it does not count. Nothing else is lost."),
+  "update-late": () => plain("The round ended before this browser was ready, so no update was sent."),
   "update-refused": ({ detail }) =>
     plain(detail ? `The service refused the update: ${sentence(detail)}` : "The service refused the update."),
   "ticket-void": () =>
@@ -251,7 +262,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "upload-failed": () => retry("The update could not be sent. Check the connection and try again."),
   "training-astray": () =>
     plain(
-      "Training with these drawings failed to converge, so nothing was sent. Check that each drawing has the correct label.",
+      "Training with these drawings failed to converge, so no update was sent. Check that each drawing has the correct label.",
     ),
   "training-failed": () =>
     retry("Training stopped on this device. Try again, or close other programs that need much memory."),
