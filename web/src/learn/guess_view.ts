@@ -8,6 +8,8 @@ import { guessWords } from "./words";
 
 /** Number of classes that are listed. */
 const LISTED = 3;
+/** Whether a version is open for download is only known at the first guess. */
+const INVITATION = "Draw, and the model guesses in this browser, if it can be downloaded.";
 
 /** What the guess is about: the pad's image, or the last saved drawing if the pad is empty. */
 export interface Subject {
@@ -52,7 +54,7 @@ export class GuessView {
   async #guess(): Promise<void> {
     const subject = this.subject();
     if (!this.guesser.hasModel || subject === null) {
-      this.#show(null, this.guesser.hasModel ? "Draw, and the model guesses. It runs in this browser." : this.whyNot());
+      this.#show(null, this.guesser.hasModel ? INVITATION : this.whyNot());
       return;
     }
     if (block("guess-list").childElementCount === 0) {
@@ -60,14 +62,15 @@ export class GuessView {
     }
     const [guess] = await this.guesser.guess([subject]);
     if (guess !== undefined) {
-      this.#show(guess, guessWords(guess, subject.saved));
+      this.#show(guess, guessWords(guess, subject.saved), !subject.saved);
     } else {
       this.#outdated = true; // the model has turned out to be closed
     }
   }
 
-  #show(guess: Guess | null, words: string): void {
-    block("guess-letter").textContent = guess?.candidates[0]?.letter ?? "?";
+  #show(guess: Guess | null, words: string, isOnPad = false): void {
+    // On a phone this letter is in a corner of the pad. On an empty pad it would look like a request to draw it.
+    block("guess-letter").textContent = (isOnPad ? guess?.candidates[0]?.letter : undefined) ?? "?";
     block("guess-list").replaceChildren(...(guess?.candidates.slice(0, LISTED).map(row) ?? []));
     setText(block("guess-words"), words);
   }
