@@ -22,7 +22,7 @@ function licences(): Plugin {
   };
 }
 
-/** Files that are loaded on demand. The service worker does not store them. */
+/** Files that are loaded on demand. They are stored only once a detector has needed them. */
 const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console|sample-)[^/]*$/;
 const PUBLIC = new URL("public/", import.meta.url);
 
@@ -38,8 +38,9 @@ function shell(): Plugin {
       }
       const built = Object.keys(parts).filter((name) => !ON_DEMAND.test(name));
       const files = ["./", "config.json", ...readdirSync(PUBLIC), ...built].sort();
-      const build = createHash("sha256").update(page.source).update(files.join()).digest("hex").slice(0, 16);
-      worker.code = worker.code.replaceAll("__SHELL__", JSON.stringify({ build, files }));
+      const onDemand = Object.keys(parts).filter((name) => ON_DEMAND.test(name));
+      const id = createHash("sha256").update(page.source).update(files.join()).digest("hex").slice(0, 16);
+      worker.code = worker.code.replaceAll("__SHELL__", JSON.stringify({ id, files, onDemand }));
     },
   };
 }

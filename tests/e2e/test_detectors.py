@@ -111,6 +111,7 @@ def test_coco_is_used_when_it_arrives_and_this_device_runs_the_small_detector(si
         assert page.wait_until_found().startswith("Found: other person")
         page.run_on_this_device()
         expect(page.page.locator("#device-status")).to_contain_text('runs the small detector "objects"')
+        expect(page.page.get_by_role("button", name="Download coco (61 MB)")).to_be_visible()
         expect(page.agreement).to_contain_text("they are not compared")
         of_service = send_correction()
         page.show_boxes_of("this device")

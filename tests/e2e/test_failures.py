@@ -140,11 +140,12 @@ def test_a_model_that_is_not_the_published_one(see, image_files):
 
     page.page.route("**/model.tflite?*", alter)
     page.page.get_by_role("switch", name="On this device").click()
-    assert page.message().startswith("The downloaded model is not the published one (its SHA-256 differs)")
-    expect(page.page.get_by_role("switch", name="On this device")).not_to_be_checked()
+    expect(page.page.locator("#device-status")).to_contain_text(
+        "No model runs on this device. The downloaded model is not the published one (its SHA-256 differs)"
+    )
     page.page.unroute("**/model.tflite?*")
-    page.page.get_by_role("button", name="Try again").click()
-    expect(page.page.locator("#device-status")).to_contain_text("runs on this device")
+    page.page.get_by_role("button", name="Load the model again").click()
+    expect(page.page.locator("#device-status")).to_contain_text("Model version 1 runs on this device")
 
 
 @pytest.mark.parametrize(

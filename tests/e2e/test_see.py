@@ -100,8 +100,7 @@ def test_the_model_is_fetched_once(see, image_files, watch):
     page.run_on_this_device()
     page.page.reload()
     page.choose(image_files["chelsea"])
-    page.wait_until_found()
-    page.run_on_this_device()
+    page.agreement.wait_for()  # the switch is still on
     assert len([url for url in watch.requests if "/model.tflite?" in url]) == 1
 
 

@@ -8,7 +8,7 @@ export interface Detector {
   readonly labels: Labels;
 }
 
-/** The tasks of the pretrained detectors: DETR, and the small one that also runs in browsers. */
+/** The tasks of the pretrained detectors: DETR, and the small one that every browser can run. */
 export const COCO_TASK = "coco";
 export const SMALL_TASK = "objects";
 
@@ -24,6 +24,7 @@ export function isPretrainedTask(task: string): boolean {
 }
 
 const CHOSEN = "edgetrain.detector";
+const LAST_CHOICE = "edgetrain.detectors";
 
 export class Detectors {
   constructor(
@@ -48,6 +49,11 @@ export class Detectors {
     this.storage.setItem(CHOSEN, task);
   }
 
+  /** The result of the last `choice`, also of an earlier visit. It is all that is known without a network. */
+  get lastChoice(): readonly Detector[] {
+    return JSON.parse(this.storage.getItem(LAST_CHOICE) ?? "[]") as readonly Detector[];
+  }
+
   /** List the detectors that have a model, the pretrained ones first. Throws `Failure`. */
   async choice(): Promise<readonly Detector[]> {
     const live = await this.api.liveDetectors();
@@ -63,6 +69,7 @@ export class Detectors {
         detectors.push({ task, labels });
       }
     }
+    this.storage.setItem(LAST_CHOICE, JSON.stringify(detectors));
     return detectors;
   }
 

@@ -14,9 +14,9 @@ export const PREDICTION_BYTES = 4_000_000;
 export const FILE_BYTES = 80_000_000;
 /** Browsers decode a sound file at once, into 4 bytes for each sample of each channel. This is 15 minutes at 48 kHz. */
 export const SOUND_FILE_SAMPLES = 43_200_000;
-/** A larger model is not downloaded: it would be too slow in a browser, and need too much of a phone's memory. */
-export const MODEL_BYTES = 30_000_000;
-/** Minimum score that is requested from the detectors. The slider only hides detections that were received. */
+/** A larger model is downloaded only when the user asks for it, and only if the device has the memory. */
+export const MAX_UNASKED_MODEL_BYTES = 30_000_000;
+/** Detections are requested from this score, or from a version's lower threshold. The slider only hides some. */
 export const MIN_SCORE = 0.2;
 /** An idle endpoint needs time to start. After this time, the page says so. */
 export const PATIENCE_MILLISECONDS = 4_000;

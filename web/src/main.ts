@@ -4,10 +4,13 @@ import { Api } from "./api";
 import { type Config, readConfig } from "./config";
 import type { Context } from "./console/screen";
 import { Detectors } from "./detectors";
+import { LiveModels } from "./device/live_models";
+import { LocalDetector } from "./device/local_detector";
 import { deleteModels } from "./device/store";
 import { failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
 import { linkTo, type PlaceName } from "./links";
+import { isReachable } from "./offline/keeping";
 import { block, button } from "./page/elements";
 import { Notice } from "./page/notice";
 import { type Place, Places } from "./places";
@@ -45,11 +48,13 @@ async function start(): Promise<void> {
       fetching: (...request) => fetch(...request),
       now: () => Date.now(),
       online: () => navigator.onLine,
+      isReachable,
       go: (url, replace) => (replace ? location.replace(url) : location.assign(url)),
       home: HOME,
     });
     if (!(await continueSignIn(session, notice))) {
       await deleteModelsOfOthers(session);
+      await session.resumeOffline();
       showApp(config, session, notice);
     }
   } catch (error) {
@@ -71,8 +76,14 @@ function showApp(config: Config, session: Session, notice: Notice): void {
   const open: Place[] = [
     signedIn ? consolePlace("home", "Tasks", context, "home-state") : { name: "home", title: HOME_TITLE },
     { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
-    ...(signedIn ? placesFor(config, context) : []),
+    ...(signedIn ? placesFor(config, session, context) : []),
   ];
+  // A message belongs to the place that has shown it. This listener comes first, so that the next place's stays.
+  addEventListener("hashchange", () => notice.clear());
+  if (!signedIn) {
+    // Nobody can sign in without a network, but the person who stays can go on detecting.
+    addEventListener("offline", () => void session.resumeOffline().then(() => session.person && location.reload()));
+  }
   const places = new Places(open, linkTo(signedIn && !context.rights.operates ? "detection" : "overview"));
   ending.stop = () => {
     learn.leave();
@@ -82,9 +93,10 @@ function showApp(config: Config, session: Session, notice: Notice): void {
 }
 
 /** Return the places that a signed-in user may use. */
-function placesFor({ tasks }: Config, context: Context): readonly Place[] {
+function placesFor({ tasks }: Config, session: Session, context: Context): readonly Place[] {
   const { api, notice, rights } = context;
-  const detectors = new Detectors(tasks, api, localStorage);
+  const detectors = new Detectors(tasks, api, session.choices);
+  const local = new LocalDetector(new LiveModels(api), session);
   let see: See | undefined;
   const places: Place[] = [
     consolePlace("watch", "Runs", context),
@@ -94,7 +106,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
       name: "see",
       title: "Detect objects in an image",
       entered: () => {
-        see ??= new See(detectors, api, notice);
+        see ??= new See(detectors, local, api, notice);
         see.enter();
       },
       left: () => see?.leave(),
@@ -131,7 +143,6 @@ function consolePlace(name: PlaceName, title: string, context: Context, root = `
     },
     left: () => {
       visit.abort();
-      context.notice.clear();
       block(root).replaceChildren();
     },
   };

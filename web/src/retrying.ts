@@ -94,6 +94,11 @@ export function isTemporary({ kind, facts }: Failure): boolean {
   return TEMPORARY.has(kind) || (facts.status ?? 0) >= 500;
 }
 
+/** Return whether a request has had no answer at all. */
+export function isDisconnected({ kind, facts }: Failure): boolean {
+  return kind === "offline" || kind === "unreachable" || (kind === "slow" && facts.status === undefined);
+}
+
 export function disconnectedWords({ kind }: Failure): string {
   return `${kind === "offline" ? "You are offline" : "The service does not respond"}. This page will try again automatically.`;
 }

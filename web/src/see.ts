@@ -7,21 +7,21 @@ import { Camera } from "./camera";
 import { Correcting, type Subject } from "./correction/correcting";
 import { agreement, relabelled } from "./detection/agreement";
 import type { Detection } from "./detection/boxes";
-import type { DetectorSpec } from "./detection/spec";
-import { COCO_TASK, type Detector, type Detectors, SMALL_TASK } from "./detectors";
-import { canRun, Device } from "./device/device";
+import { COCO_TASK, type Detector, type Detectors } from "./detectors";
+import { isLarge } from "./device/capacity";
+import type { LocalDetector, Running } from "./device/local_detector";
 import type { DeviceResult } from "./device/messages";
-import { latestModel, type Progress, type StoredModel } from "./device/store";
 import { Failure, failureOf } from "./failures";
 import { base64Of, imageOfFile, imageOfVideo, type PreparedImage } from "./image";
 import { MIN_SCORE, PATIENCE_MILLISECONDS } from "./limits";
 import { Controls } from "./page/controls";
+import { describeDevice } from "./page/device_words";
 import { block } from "./page/elements";
 import type { Notice } from "./page/notice";
 import { Results } from "./page/results";
 import { Stage } from "./page/stage";
-import { agreementWords, deviceWords, scaledHint, substituteWords, uncomparedWords } from "./page/words";
-import { askUntilStarted, isTemporary, wait } from "./retrying";
+import { agreementWords, scaledHint, uncomparedWords } from "./page/words";
+import { askUntilStarted, isDisconnected, isTemporary, wait } from "./retrying";
 import { fetchSample } from "./samples/samples";
 
 const BEFORE = "Take or choose an image.";
@@ -40,7 +40,8 @@ export class See {
   readonly #stage = new Stage(block("frame"), (file) => void this.#read(() => imageOfFile(file)));
   readonly #results = new Results(
     () => this.#draw(),
-    (on) => void this.#switchDevice(on),
+    (on) => this.local.switch(on),
+    () => this.local.proceed(),
     () => this.#correct(),
   );
   readonly #correcting: Correcting;
@@ -63,12 +64,16 @@ export class See {
   #image: PreparedImage | null = null;
   #serviceResult: ServiceResult | null = null;
   #deviceResult: DeviceResult | null = null;
-  #device: Device<DetectorSpec> | null = null;
+  /** The model on this device. `#deviceResult` is always its result. */
+  #running: Running | null = null;
+  /** The last detection on this device, so that no image is given to the same model twice. */
+  #onDevice: { readonly running: Running; readonly image: PreparedImage; readonly done: Promise<void> } | null = null;
+  /** Why the service has not answered for this image. */
+  #serviceFailure: Failure | null = null;
   #labels: Labels | null = null;
   #choice: readonly Detector[] = [];
-  /** The tasks of the service's detector and of the one on this device. */
+  /** The task of the selected detector. */
   #task: string;
-  #deviceTask = "";
   /** Ends when the list of detectors has been loaded, or has failed. */
   #loading: Promise<void>;
   /** Ends the checks for coco. */
@@ -78,32 +83,53 @@ export class See {
   #detectorsFailed = false;
   /** Incremented for each image and each detection, so that results of earlier ones are ignored. */
   #turn = 0;
-  /** Incremented when the model on this device is switched on or off, so that an earlier start is ignored. */
-  #deviceTurn = 0;
+  #isShown = false;
+  /** Shows a failure that has happened while the user was in another place. */
+  #showMissed: (() => void) | null = null;
 
   constructor(
     private readonly detectors: Detectors,
+    private readonly local: LocalDetector,
     private readonly api: Api,
     private readonly notice: Notice,
   ) {
     this.#correcting = new Correcting(api, notice, (words) => this.#results.corrected(words));
     this.#results.clear(BEFORE);
-    this.#task = detectors.select([]);
+    this.#results.onDevice = local.isOn;
+    local.changed = () => this.#showDevice();
+    const known = detectors.lastChoice;
+    this.#task = detectors.select(known);
+    if (known.length > 0) {
+      this.#offer(known);
+    }
     this.#loading = this.#loadDetectors();
+    addEventListener("online", () => this.#reconnect());
   }
 
   /** Start to check for coco, because the user has come to this place. */
   enter(): void {
+    this.#isShown = true;
+    this.#showMissed?.();
+    this.#showMissed = null;
+    this.local.check();
     void this.#watchForCoco();
   }
 
   /** Switch the camera off, because the user goes to another place. */
   leave(): void {
+    this.#isShown = false;
     this.#watching.abort();
     if (this.#camera.running) {
       this.#closeCamera();
     } else {
       this.#camera.stop(); // cancel a start that still waits for permission
+    }
+  }
+
+  #reconnect(): void {
+    this.local.retry();
+    if (this.#detectorsFailed && !this.#correcting.isOpen) {
+      this.#loading = this.#loadDetectors();
     }
   }
 
@@ -114,9 +140,10 @@ export class See {
       this.#offer(await this.detectors.choice());
     } catch (error) {
       this.#detectorsFailed = true;
-      if (this.#image === null) {
-        // With an image, the failure of its detection is shown instead.
-        this.notice.show(failureOf(error), () => void this.#loadDetectors());
+      this.local.select(this.#task);
+      // With an image, the failure of its detection is shown instead. This device needs no network.
+      if (this.#image === null && !(this.local.isOn && isDisconnected(failureOf(error)))) {
+        this.#fail(error, () => void this.#loadDetectors());
       }
     }
   }
@@ -129,8 +156,19 @@ export class See {
     this.#results.showCocoAdvice(!this.#hasCoco);
     if (task !== this.#task) {
       this.#choose(task);
-    } else if (this.#shownResult() === null) {
-      this.#results.showDetector(this.#chosen);
+      return;
+    }
+    this.local.select(task);
+    if (this.#shownResult() === null) {
+      this.#showChosen();
+    }
+  }
+
+  #showChosen(): void {
+    const threshold = this.#chosen?.labels.minScore;
+    this.#results.showDetector(this.#chosen);
+    if (threshold !== undefined) {
+      this.#results.suggestMinScore(threshold);
     }
   }
 
@@ -155,7 +193,7 @@ export class See {
         const failure = failureOf(error);
         // After a temporary failure, the next check is the retry.
         if (!signal.aborted && !isTemporary(failure)) {
-          this.notice.show(failure, () => void this.#watchForCoco());
+          this.#fail(failure, () => void this.#watchForCoco());
           return;
         }
       }
@@ -184,12 +222,12 @@ export class See {
   #choose(task: string): void {
     this.#task = task;
     this.#serviceResult = null;
-    this.#results.showDetector(this.#chosen);
+    this.#showChosen();
     this.#labels = null;
-    this.notice.clear();
-    if (this.#results.onDevice) {
-      void this.#switchDevice(true);
+    if (this.#isShown) {
+      this.notice.clear();
     }
+    this.local.select(task);
     void this.#detect();
   }
 
@@ -244,7 +282,7 @@ export class See {
   }
 
   /** Detect objects on this device, then on the service. At the same time, each would slow the other down and falsify
-   * its time.
+   * its time. Only a large model is too slow to wait for.
    */
   async #detect(): Promise<void> {
     const image = this.#image;
@@ -258,41 +296,80 @@ export class See {
     const turn = this.#turn;
     const current = () => turn === this.#turn;
     this.#serviceResult = null;
+    this.#serviceFailure = null;
     this.#deviceResult = null;
+    this.#onDevice = null;
     this.#results.clear("Looking...");
     this.#stage.busy = true;
+    const onDevice = this.local.whenStarted().then(() => (current() ? this.#detectOnDevice() : undefined));
+    if (this.#running !== null && !isLarge(this.#running.kept.bytes)) {
+      await onDevice;
+    }
     const patience = setTimeout(() => {
-      if (!current()) {
-        return;
-      }
-      this.#results.showColdStart(true);
-      if (this.#deviceResult === null) {
+      if (current() && this.#deviceResult === null) {
+        this.#results.showColdStart(true);
         this.#results.showStatus("Waiting for the service...");
       }
     }, PATIENCE_MILLISECONDS);
-    await this.#detectOnDevice(image, current);
     await this.#loading; // if it selects another detector, that starts a new detection
-    if (current()) {
-      await this.#detectOnService(image, current);
-    }
+    const failure = current() ? await this.#detectOnService(image, current) : null;
     clearTimeout(patience);
+    if (current() && failure !== null) {
+      this.#results.showColdStart(false);
+      if (this.#deviceResult === null) {
+        this.#results.showStatus("Looking...");
+      }
+      await onDevice;
+    }
     if (current()) {
       this.#results.showColdStart(false);
       this.#stage.busy = false;
+      this.#serviceFailure = failure;
+      this.#showServiceFailure();
     }
   }
 
-  async #detectOnDevice({ blob }: PreparedImage, current: () => boolean): Promise<void> {
-    const device = this.#device;
-    if (device === null) {
+  /** A missing network is no error while this device answers. */
+  #showServiceFailure(): void {
+    const failure = this.#serviceFailure;
+    if (failure === null) {
       return;
     }
-    const stillWanted = () => current() && device === this.#device;
+    if (this.#deviceResult === null) {
+      this.#stage.draw([], []);
+      this.#results.clear("The image could not be processed.");
+    }
+    const isAlone = this.#deviceResult !== null && isDisconnected(failure);
+    this.#results.showAlone(isAlone);
+    if (isAlone) {
+      this.notice.withdraw(failure);
+    } else {
+      this.#fail(failure, () => void this.#detect());
+    }
+  }
+
+  /** Give the image to the model on this device, if there are both. */
+  async #detectOnDevice(): Promise<void> {
+    const [running, image] = [this.#running, this.#image];
+    if (running === null || image === null) {
+      return;
+    }
+    if (this.#onDevice?.running !== running || this.#onDevice.image !== image) {
+      this.#onDevice = { running, image, done: this.#askDevice(running, image) };
+    }
+    await this.#onDevice.done;
+  }
+
+  async #askDevice(running: Running, image: PreparedImage): Promise<void> {
+    const { device } = running;
+    const stillWanted = () => image === this.#image && running === this.#running;
     try {
-      const result = await device.detect(blob, MIN_SCORE);
+      const result = await device.detect(image.blob, lowestScore(device.spec.minScore));
       if (stillWanted()) {
         this.#deviceResult = result;
+        this.#stage.busy = false;
         this.#draw();
+        this.#showServiceFailure();
       }
     } catch (error) {
       if (stillWanted()) {
@@ -301,99 +378,57 @@ export class See {
     }
   }
 
-  async #detectOnService({ blob, name }: PreparedImage, current: () => boolean): Promise<void> {
+  /** Return the failure, if there is one. */
+  async #detectOnService({ blob, name }: PreparedImage, current: () => boolean): Promise<Failure | null> {
     try {
       const file = await base64Of(blob);
       const task = this.#task;
-      const [answer, known] = await Promise.all([
-        askUntilStarted(() => this.api.detect(task, name, file), current),
-        this.#labels ?? this.#chosen?.labels ?? this.api.labels(task),
-      ]);
-      const another = answer.version !== null && answer.version !== known?.version;
-      const labels = another ? await this.api.labels(task, answer.version) : known;
+      const ask = (labels: Labels | null) =>
+        askUntilStarted(() => this.api.detect(task, name, file, lowestScore(labels?.minScore)), current);
+      const known = this.#labels ?? this.#chosen?.labels ?? (await this.api.labels(task));
+      const first = await ask(known);
+      const another = first.version !== null && first.version !== known?.version;
+      const labels = another ? await this.api.labels(task, first.version) : known;
+      // A version that has gone live meanwhile may have a lower threshold than the request had.
+      const answer = lowestScore(labels?.minScore) < lowestScore(known?.minScore) ? await ask(labels) : first;
       if (current()) {
         this.#labels = labels;
         this.#serviceResult = answer;
         this.#draw();
-      }
-    } catch (error) {
-      if (current()) {
-        this.#fail(error, () => void this.#detect());
-        if (this.#deviceResult === null) {
-          this.#results.clear("The image could not be processed.");
+        if (task !== this.#running?.task || answer.version !== String(this.#running.kept.version)) {
+          this.local.check();
         }
       }
+      return null;
+    } catch (error) {
+      return failureOf(error);
     }
   }
 
-  async #switchDevice(on: boolean): Promise<void> {
-    this.#deviceTurn += 1;
-    this.notice.clear();
-    this.#device?.stop();
-    this.#device = null;
+  /** Show the state of this device. If it runs another model now, the service's answer stays and is not asked again. */
+  #showDevice(): void {
+    this.#results.showDeviceStatus(describeDevice(this.local.state));
+    const { running } = this.local;
+    if (running === this.#running) {
+      return;
+    }
+    const hadResult = this.#deviceResult !== null;
+    this.#running = running;
     this.#deviceResult = null;
-    this.#results.showDeviceStatus("");
-    if (on) {
-      await this.#startDevice(this.#deviceTurn);
-    } else {
+    if (!this.local.isOn) {
       this.#results.source = "service";
+    }
+    if (hadResult && this.#serviceResult === null) {
+      this.#stage.draw([], []);
+      this.#results.clear("Looking...");
+      this.#showServiceFailure();
+    } else if (hadResult) {
       this.#draw();
     }
-  }
-
-  async #startDevice(turn: number): Promise<void> {
-    const current = () => turn === this.#deviceTurn;
-    try {
-      if (!canRun()) {
-        throw new Failure("no-wasm");
-      }
-      this.#results.showDeviceStatus("Downloading the model...", "unknown");
-      const { task, model } = await this.#downloadModel((share) => {
-        if (current()) {
-          this.#results.showDeviceStatus("Downloading the model...", share);
-        }
-      });
-      if (!current()) {
-        return;
-      }
-      this.#results.showDeviceStatus("Starting the model...", "unknown");
-      const device = await Device.start(model);
-      if (!current()) {
-        device.stop();
-        return;
-      }
-      this.#device = device;
-      this.#deviceTask = task;
-      this.#results.showDeviceStatus(task === this.#task ? deviceWords(model) : substituteWords(this.#task, task));
-    } catch (error) {
-      if (current()) {
-        this.#results.onDevice = false;
-        this.#results.showDeviceStatus("");
-        this.#fail(error, () => {
-          this.#results.onDevice = true;
-          void this.#switchDevice(true);
-        });
-      }
-      return;
-    }
-    if (this.#image === null || this.#serviceResult === null) {
-      await this.#detect();
-      return;
-    }
-    const detection = this.#turn; // the service's answer stays, and the image is not sent again
-    await this.#detectOnDevice(this.#image, () => detection === this.#turn);
-  }
-
-  /** Return the selected detector's model, or the small detector's if coco has no version that a browser can run. */
-  async #downloadModel(progress: Progress): Promise<{ task: string; model: StoredModel }> {
-    const task = this.#task;
-    try {
-      return { task, model: await latestModel(this.api, task, progress) };
-    } catch (error) {
-      if (task !== COCO_TASK || failureOf(error).kind !== "model-too-large") {
-        throw error;
-      }
-      return { task: SMALL_TASK, model: await latestModel(this.api, SMALL_TASK, progress) };
+    void this.#detectOnDevice();
+    const isOutdated = running?.task === this.#task && String(running.kept.version) !== this.#chosen?.labels.version;
+    if (isOutdated && this.#image === null) {
+      this.#loading = this.#loadDetectors();
     }
   }
 
@@ -421,14 +456,14 @@ export class See {
     const both = this.#deviceResult !== null && this.#serviceResult !== null;
     const fromDevice = this.#serviceResult === null || (both && this.#results.source === "device");
     if (fromDevice) {
-      return this.#deviceResult === null || this.#device === null
+      return this.#deviceResult === null || this.#running === null
         ? null
         : {
-            task: this.#deviceTask,
+            task: this.#running.task,
             detections: this.#deviceResult.detections,
-            labels: this.#device.spec.labels,
-            version: String(this.#device.version),
-            minScore: this.#device.spec.minScore,
+            labels: this.#running.device.spec.labels,
+            version: String(this.#running.device.version),
+            minScore: this.#running.device.spec.minScore,
           };
     }
     const labels: Labels = this.#labels ?? { names: [], version: "" };
@@ -465,15 +500,22 @@ export class See {
 
   /** Return how the results of service and device compare; null unless both have results. */
   #describeComparison(): string | null {
-    if (this.#serviceResult === null || this.#deviceResult === null || this.#device === null) {
+    if (this.#serviceResult === null || this.#deviceResult === null || this.#running === null) {
       return null;
     }
-    if (this.#deviceTask !== this.#task) {
-      return uncomparedWords(this.#task, this.#deviceTask);
+    if (this.#running.task !== this.#task) {
+      return uncomparedWords(this.#task, this.#running.task);
     }
-    const device = relabelled(this.#deviceResult.detections, this.#device.spec.labels, this.#labels?.names ?? []);
+    const device = relabelled(
+      this.#deviceResult.detections,
+      this.#running.device.spec.labels,
+      this.#labels?.names ?? [],
+    );
     const compared = agreement(this.#aboveMinScore(this.#serviceResult.detections), this.#aboveMinScore(device));
-    return agreementWords(compared, { service: this.#serviceResult.version, device: String(this.#device.version) });
+    return agreementWords(compared, {
+      service: this.#serviceResult.version,
+      device: String(this.#running.device.version),
+    });
   }
 
   #aboveMinScore(detections: readonly Detection[]): readonly Detection[] {
@@ -485,6 +527,7 @@ export class See {
     this.#turn += 1;
     this.#image = null;
     this.#serviceResult = null;
+    this.#serviceFailure = null;
     this.#deviceResult = null;
     this.#stage.busy = false;
     this.#controls.hint = null;
@@ -492,8 +535,17 @@ export class See {
   }
 
   #fail(error: unknown, again: (() => void) | null = null): void {
-    const failure: Failure = failureOf(error);
+    const show = () => this.notice.show(failureOf(error), again);
     this.#stage.busy = false;
-    this.notice.show(failure, again);
+    if (this.#isShown) {
+      show();
+    } else {
+      this.#showMissed = show;
+    }
   }
+}
+
+/** Return the score from which detections are needed, given a version's threshold. */
+function lowestScore(threshold = MIN_SCORE): number {
+  return Math.min(threshold, MIN_SCORE);
 }

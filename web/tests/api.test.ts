@@ -50,10 +50,10 @@ async function kindOf(work: Promise<unknown>): Promise<string> {
 test("an image is sent as JSON with a bearer token", async () => {
   service.answer = () =>
     Response.json([{ prediction: [[3, 0.9, 0.1, 0.2, 0.3, 0.4]] }], { headers: { "x-model-version": "7" } });
-  const answer = await service.api.detect("objects", `${"x".repeat(300)}.jpg`, "QUJD");
+  const answer = await service.api.detect("objects", `${"x".repeat(300)}.jpg`, "QUJD", 0.13);
   const [request] = service.requests;
   expect(request?.method).toBe("POST");
-  expect(request?.url).toBe("https://page.example/api/detections?task=objects&min_score=0.2");
+  expect(request?.url).toBe("https://page.example/api/detections?task=objects&min_score=0.13");
   expect(request?.headers.get("authorization")).toBe("Bearer token");
   expect(request?.headers.get("content-type")).toBe("application/json");
   expect(await request?.json()).toEqual({ name: "x".repeat(255), file: "QUJD" });
@@ -61,16 +61,17 @@ test("an image is sent as JSON with a bearer token", async () => {
   expect(answer.version).toBe("7");
 });
 
-test("fetches labels, the latest version and its files", async () => {
+test("fetches labels, the live versions and a version's files", async () => {
   service.answer = () => Response.json({ task: "objects", version: 1, labels: ["Person", "Cat"] });
   expect(await service.api.labels("objects")).toEqual({ version: "1", names: ["Person", "Cat"] });
-  expect(await service.api.latestVersion("objects")).toBe(1);
+  service.answer = () => Response.json({ tasks: [{ task: "objects", kind: "detection", version: 1 }] });
+  expect([...(await service.api.liveVersions())]).toEqual([["objects", 1]]);
   const file = { name: "model.tflite", url: "https://s3.example/x", sha256: "00", size: 3 };
   service.answer = () => Response.json({ task: "objects", version: 1, expires_at: "soon", files: [file] });
   expect(await service.api.modelFiles("objects", 1)).toEqual([file]);
   expect(service.requests.map(({ url }) => new URL(url).pathname)).toEqual([
     "/api/labels/objects",
-    "/api/models/objects/latest",
+    "/api/predictions",
     "/api/models/objects/1/download",
   ]);
 });
@@ -79,21 +80,6 @@ test("fetches the labels and the minimum score of a given version", async () => 
   service.answer = () => Response.json({ task: "objects", version: 2, labels: ["person"], min_score: 0.8 });
   expect(await service.api.labels("objects", "2")).toEqual({ version: "2", names: ["person"], minScore: 0.8 });
   expect(service.requests[0]?.url).toBe("https://page.example/api/labels/objects?version=2");
-});
-
-test("lists earlier versions page by page", async () => {
-  const files = [{ name: "model.tflite", size: 3 }];
-  const pages = [
-    { versions: [{ version: 8, files }], next: "8" },
-    { versions: [{ version: 1, files }], next: null },
-  ];
-  service.answer = () => Response.json(pages.shift());
-  const listed = [];
-  for await (const version of service.api.versionsBefore("objects", 9)) {
-    listed.push(version);
-  }
-  expect(listed).toEqual([8, 1].map((version) => ({ version, files })));
-  expect(service.requests.map(({ url }) => new URL(url).search)).toEqual(["?next=9", "?next=8"]);
 });
 
 test("labels are null if the task has no model yet", async () => {
@@ -172,5 +158,5 @@ test("the limits equal the service's", () => {
 
 test.each([[undefined], [["too dark"]]])("a detection has the service's notes: %s", async (notes) => {
   service.answer = () => Response.json([{ prediction: [], notes }]);
-  expect((await service.api.detect("objects", "a.jpg", "QUJD")).notes).toEqual(notes ?? []);
+  expect((await service.api.detect("objects", "a.jpg", "QUJD", 0.13)).notes).toEqual(notes ?? []);
 });

@@ -5,16 +5,7 @@ import { agreement, relabelled } from "../src/detection/agreement";
 import { type Box, type Detection, overlap } from "../src/detection/boxes";
 import { attempts, fitting } from "../src/image";
 import { placeLabels } from "../src/page/labels";
-import {
-  agreementWords,
-  detectorWords,
-  deviceWords,
-  duration,
-  percent,
-  scaledHint,
-  summary,
-  whereabouts,
-} from "../src/page/words";
+import { agreementWords, detectorWords, duration, percent, scaledHint, summary, whereabouts } from "../src/page/words";
 
 const STAGE = { width: 400, height: 300 };
 const NAME = { width: 100, height: 20 };
@@ -180,11 +171,4 @@ test("versions with different classes are compared by the names of the classes",
   const device = relabelled([seen(1, 0.9, LEFT), seen(0, 0.9, RIGHT)], ["Boot", "Person"], ["person", "bicycle"]);
   const service = [seen(0, 0.9, LEFT), seen(0, 0.9, RIGHT)];
   expect(agreement(service, device)).toEqual({ same: 1, onlyFirst: 1, onlySecond: 1, overlap: 1 });
-});
-
-test("says why this device runs an earlier version", () => {
-  expect(deviceWords({ version: 1, tooLarge: null })).toBe("Model version 1 runs on this device.");
-  expect(deviceWords({ version: 1, tooLarge: { version: 2, bytes: 61_065_952 } })).toBe(
-    "Model version 1 runs on this device. Version 2 (61 MB) is too large for browsers.",
-  );
 });

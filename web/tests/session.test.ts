@@ -66,6 +66,7 @@ function open(tab = storage): Session {
     fetching: page.fetch,
     now: () => clock,
     online: () => online,
+    isReachable: async () => online,
     go: (url) => void visited.push(new URL(url)),
     home: HOME,
   });
@@ -290,6 +291,57 @@ test("offline, the session ends at once, and is revoked when Cognito answers", a
     await open().revokeEnded();
   }
   expect(revoked()).toEqual(["refresh", "refresh", "refresh"]);
+});
+
+/** Open a new tab, as the app does. */
+async function openNewTab(): Promise<Session> {
+  const tab = open(new MemoryStorage());
+  await tab.resumeOffline();
+  return tab;
+}
+
+test("without a network, a new tab opens for the person who stays, without tokens or groups", async () => {
+  await signedIn(storage, tokenOf({ ...ANN, "cognito:groups": ["operators"] }));
+  online = false;
+  expect((await openNewTab()).person).toBeNull();
+  session.stayOffline(true);
+  clock += 30 * 24 * 3_600_000;
+  const tab = await openNewTab();
+  expect(tab.person).toEqual({ id: ANN.sub, name: "ann", groups: [] });
+  expect(await failure(tab.accessToken())).toBe("offline");
+  online = true;
+  expect(await failure(tab.accessToken())).toBe("session-over");
+  expect([tab.person?.name, page.requests.length]).toEqual(["ann", 1]);
+  expect((await openNewTab()).person).toBeNull();
+});
+
+test("such a tab joins the session when the network returns within the hour", async () => {
+  (await signedIn()).stayOffline(true);
+  online = false;
+  const tab = await openNewTab();
+  online = true;
+  expect(await tab.accessToken()).toBe(FIRST);
+});
+
+test.each<[string, () => unknown]>([
+  ["the switch is off", () => session.stayOffline(false)],
+  ["a sign-out", () => session.signOut()],
+  ["another person's sign-in", () => signedIn(new MemoryStorage(), BOBS, "of bob")],
+])("nobody stays after %s", async (_, end) => {
+  (await signedIn()).stayOffline(true);
+  clock += 3_600_000;
+  await end();
+  online = false;
+  expect((await openNewTab()).person).toBeNull();
+  expect(sharedStorage.dump()).not.toContain(ANN.sub);
+});
+
+test("a page whose session has ended stores neither its person nor a choice", async () => {
+  const late = await signedIn();
+  open(new MemoryStorage()).signOut();
+  late.stayOffline(true);
+  late.choices.setItem("edgetrain.detectors", "private");
+  expect(sharedStorage.dump()).not.toMatch(/private|id-of-ann/);
 });
 
 test("a refresh that is answered after the sign-out stores nothing", async () => {

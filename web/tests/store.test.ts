@@ -1,37 +1,29 @@
-/** The model's cache on this device: downloaded once, checked each time. */
+/** The model's cache on this device: downloaded once, checked each time, and kept at the live version. */
 
 import { createHash } from "node:crypto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Api, ModelVersion } from "../src/api";
+import type { ModelFile } from "../src/api";
+import { canHold, hasCrashed, noteCrash } from "../src/device/capacity";
 import { canRun } from "../src/device/device";
-import { DETECTOR, latestModel, sha256, storedVersion } from "../src/device/store";
+import { LiveModels } from "../src/device/live_models";
+import { DETECTOR, deleteModels, findKept, loadKept, sha256, storedVersion } from "../src/device/store";
 import { Failure } from "../src/failures";
-import { MODEL_BYTES } from "../src/limits";
 import { cases } from "./golden";
 
 const SPEC = Buffer.from(JSON.stringify(cases<{ spec: object }>("detections")[0]?.spec));
 const MODEL = Buffer.from("the bytes of a model here");
 const AT = "https://s3.example/";
 
-/** Cache Storage with a single cache: URL -> body. */
+/** One cache of Cache Storage: URL -> body. */
 class MemoryCache {
   readonly files = new Map<string, Buffer>();
-  full = false;
-  shut = false;
 
-  open = async (name: string) => {
-    if (this.shut) {
-      throw new DOMException("", "SecurityError");
-    }
-    opened.push(name);
-    return this;
-  };
   match = async (key: string) => {
     const bytes = this.files.get(key);
     return bytes === undefined ? undefined : new Response(new Uint8Array(bytes));
   };
   put = async (key: string, reply: Response) => {
-    if (this.full) {
+    if (storage === "full") {
       throw new DOMException("", "QuotaExceededError");
     }
     this.files.set(key, Buffer.from(await reply.arrayBuffer()));
@@ -41,18 +33,28 @@ class MemoryCache {
 }
 
 let cache: MemoryCache;
-let opened: string[];
+let opened: Map<string, MemoryCache>;
+let storage: "free" | "full" | "shut";
+/** The live version of every task, or why the API fails; and whether that version is closed. */
+let live: number | Failure;
+let isClosed: boolean;
 let stored: Map<string, Buffer>;
 let fetched: string[];
 let published: Record<string, Buffer>;
 
 beforeEach(() => {
   cache = new MemoryCache();
-  opened = [];
+  opened = new Map([["edgetrain-models-objects", cache]]);
+  [storage, live, isClosed] = ["free", 3, false];
   fetched = [];
   published = { "model.tflite": MODEL, "detector.json": SPEC, LICENSE: Buffer.from("Apache-2.0") };
   stored = new Map(Object.entries(published));
-  vi.stubGlobal("caches", cache);
+  const unlessShut = () => (storage === "shut" ? Promise.reject(new DOMException("", "SecurityError")) : undefined);
+  vi.stubGlobal("caches", {
+    open: async (name: string) => unlessShut() ?? opened.set(name, opened.get(name) ?? new MemoryCache()).get(name),
+    keys: async () => unlessShut() ?? [...opened.keys()],
+    delete: async (name: string) => opened.delete(name),
+  });
   vi.stubGlobal("fetch", async (url: string) => {
     fetched.push(url);
     const body = stored.get(url.slice(AT.length));
@@ -66,14 +68,13 @@ afterEach(() => {
 
 const hash = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
-function api(): Api {
-  const files = Object.entries(published).map(([name, bytes]) => ({
+function listFiles(): readonly ModelFile[] {
+  return Object.entries(published).map(([name, bytes]) => ({
     name,
     url: AT + name,
     sha256: hash(bytes),
     size: bytes.length,
   }));
-  return { latestVersion: async () => 3, modelFiles: async () => files } as unknown as Api;
 }
 
 async function kindOf(work: Promise<unknown>): Promise<string> {
@@ -83,7 +84,8 @@ async function kindOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-const load = (progress: (share: number) => void = () => undefined) => latestModel(api(), "objects", progress);
+const load = (progress: (share: number) => void = () => undefined, task = "objects") =>
+  storedVersion(task, 3, listFiles(), DETECTOR, progress);
 
 test("downloads the model and its description, and no other files", async () => {
   const shares: number[] = [];
@@ -101,33 +103,9 @@ test("uses the cache the second time, and deletes older versions", async () => {
   fetched = [];
   expect(Buffer.from((await load()).model)).toEqual(MODEL);
   expect(fetched).toEqual([]);
-  expect([...cache.files.keys()].sort()).toEqual([SPEC, MODEL].map((bytes) => `./model-cache/${hash(bytes)}`).sort());
-});
-
-/** An API whose latest version, 9, is too large for browsers. */
-function apiWithLargeModel(earlier: readonly ModelVersion[]): Api {
-  const large = { name: "model.tflite", url: `${AT}large`, sha256: "00", size: MODEL_BYTES + 1 };
-  return {
-    latestVersion: async () => 9,
-    modelFiles: async (task: string, version: number) => (version === 9 ? [large] : api().modelFiles(task, version)),
-    versionsBefore: async function* () {
-      yield* earlier;
-    },
-  } as unknown as Api;
-}
-
-const sized = (version: number, size: number): ModelVersion => ({ version, files: [{ name: "model.tflite", size }] });
-
-test("takes the newest version that is small enough for browsers", async () => {
-  const earlier = [sized(8, MODEL_BYTES + 1), { version: 7, files: [] }, sized(5, MODEL_BYTES), sized(1, 1)];
-  const { version, tooLarge } = await latestModel(apiWithLargeModel(earlier), "objects", () => undefined);
-  expect({ version, tooLarge }).toEqual({ version: 5, tooLarge: { version: 9, bytes: MODEL_BYTES + 1 } });
-  expect(fetched).not.toContain(`${AT}large`);
-});
-
-test("downloads nothing if all versions are too large", async () => {
-  expect(await kindOf(latestModel(apiWithLargeModel([]), "objects", () => undefined))).toBe("model-too-large");
-  expect(fetched).toEqual([]);
+  expect([...cache.files.keys()].sort()).toEqual(
+    [hash(SPEC), hash(MODEL), "kept.json"].map((name) => `./model-cache/${name}`).sort(),
+  );
 });
 
 test("says that it cannot run a trainer's model, and keeps the one that it has", async () => {
@@ -139,8 +117,8 @@ test("says that it cannot run a trainer's model, and keeps the one that it has",
 
 test("each detector has its own cache", async () => {
   await load();
-  await latestModel(api(), "detection", () => undefined);
-  expect(opened).toEqual(["edgetrain-models-objects", "edgetrain-models-detection"]);
+  await load(undefined, "detection");
+  expect([...opened.keys()]).toEqual(["edgetrain-models-objects", "edgetrain-models-detection"]);
 });
 
 test("downloads a file again if its cached copy was altered", async () => {
@@ -165,9 +143,9 @@ test("reports an expired URL", async () => {
 });
 
 test("uses the model even if the cache is full or unavailable", async () => {
-  cache.full = true;
+  storage = "full";
   expect(Buffer.from((await load()).model)).toEqual(MODEL);
-  cache.shut = true;
+  storage = "shut";
   expect(Buffer.from((await load()).model)).toEqual(MODEL);
 });
 
@@ -193,4 +171,141 @@ test("models need OffscreenCanvas and WebAssembly with SIMD", () => {
   expect(canRun()).toBe(true);
   vi.stubGlobal("WebAssembly", { validate: () => false });
   expect(canRun()).toBe(false);
+});
+
+test("a stored model is loaded without the network, unless it was altered or deleted", async () => {
+  await load();
+  fetched = [];
+  expect(await loadKept("objects", DETECTOR)).toMatchObject({ version: 3, spec: { labels: ["one", "two"] } });
+  cache.files.set(`./model-cache/${hash(MODEL)}`, Buffer.from("another model"));
+  expect([await loadKept("objects", DETECTOR), await findKept("objects"), fetched]).toEqual([null, null, []]);
+  await load();
+  await deleteModels();
+  expect([await loadKept("objects", DETECTOR), opened.size]).toEqual([null, 0]);
+});
+
+/** Return the models of a newly loaded page. */
+function openModels(): LiveModels {
+  return new LiveModels({
+    liveVersions: async () =>
+      live instanceof Failure
+        ? Promise.reject(live)
+        : new Map([
+            ["objects", live],
+            ["bees", live],
+          ]),
+    modelFiles: async () => (isClosed ? Promise.reject(new Failure("model-closed")) : listFiles()),
+  });
+}
+
+function goLive(version: number, model = Buffer.from(`the model of version ${version}`)): void {
+  live = version;
+  published["model.tflite"] = model;
+  stored.set("model.tflite", model);
+}
+
+/** Contact the service, and return the standing with the version that this browser then has. */
+async function update(models = openModels()): Promise<[string, number | undefined]> {
+  await models.update("objects");
+  const standing = models.standing("objects");
+  return [standing.kind === "failed" ? standing.failure.kind : standing.kind, (await models.load("objects"))?.version];
+}
+
+const cutDownload = (version: number) => {
+  goLive(version);
+  stored.delete("model.tflite");
+};
+const LARGE = Buffer.alloc(30_000_001);
+
+test.each<[string, () => unknown, string, number | undefined]>([
+  ["no change", () => undefined, "stored", 3],
+  ["a promotion", () => goLive(4), "stored", 4],
+  ["a rollback", () => goLive(1), "stored", 1],
+  ["no network", () => (live = new Failure("offline")), "offline", 3],
+  ["an expired session", () => (live = new Failure("session-over")), "session-over", 3],
+  ["a promotion whose download is cut", () => cutDownload(4), "model-download", 3],
+  ["a rollback whose download is cut", () => cutDownload(1), "model-download", undefined],
+  ["the version is closed", () => (isClosed = true), "model-closed", undefined],
+  ["a promotion of an ONNX file", () => (published["model.onnx"] = MODEL), "model-onnx", undefined],
+  ["a promotion of a large model", () => goLive(4, LARGE), "offered", undefined],
+])("what a browser with version 3 runs after %s", async (_, change, standing, version) => {
+  expect(await update()).toEqual(["stored", 3]);
+  change();
+  expect(await update()).toEqual([standing, version]);
+});
+
+test("a version that is rolled back during its download is not kept", async () => {
+  const models = openModels();
+  models.changed = () => {
+    if (fetched.includes(`${AT}model.tflite`) && live === 3) {
+      goLive(2);
+    }
+  };
+  expect(await update(models)).toEqual(["stored", 2]);
+});
+
+test("a rollback also reaches a stored detector that is not selected", async () => {
+  await load(undefined, "bees");
+  goLive(1);
+  vi.stubGlobal("addEventListener", () => undefined);
+  vi.stubGlobal("removeEventListener", () => undefined);
+  const models = openModels();
+  const following = models.follow();
+  await vi.waitFor(() => expect(models.standing("bees").kind).toBe("stored"));
+  models.stop();
+  await following;
+  expect((await findKept("bees"))?.version).toBe(1);
+});
+
+test("a large model is downloaded on request, and so are its later versions", async () => {
+  goLive(3, LARGE);
+  const models = openModels();
+  expect([await update(models), fetched]).toEqual([["offered", undefined], []]);
+  models.accept("objects");
+  expect(await update(models)).toEqual(["stored", 3]);
+  live = 4;
+  expect(await update()).toEqual(["stored", 4]);
+}, 30_000);
+
+test.each(["full", "shut"] as const)("with a storage that is %s, a page downloads a model once", async (state) => {
+  storage = state;
+  const models = openModels();
+  expect([await update(models), await update(models)]).toEqual([
+    ["stored", 3],
+    ["stored", 3],
+  ]);
+  expect([fetched.length, models.isStored("objects")]).toEqual([2, false]);
+});
+
+test.each([
+  [1, 61_065_952, false],
+  [2, 61_065_952, true],
+  [undefined, 61_065_952, true],
+  [undefined, 200_000_000, false],
+  [0.5, 30_000_000, true],
+])("a device with %s GB holds %s bytes: %s", (deviceMemory, bytes, holds) => {
+  vi.stubGlobal("navigator", { deviceMemory });
+  expect(canHold(bytes)).toBe(holds);
+});
+
+test("a start of a large model leaves a mark for the next page until it ends, or the page is left", async () => {
+  const [marks, page] = [new Map<string, string>(), new EventTarget()];
+  vi.stubGlobal("sessionStorage", {
+    getItem: (key: string) => marks.get(key) ?? null,
+    setItem: (key: string, value: string) => marks.set(key, value),
+    removeItem: (key: string) => marks.delete(key),
+  });
+  vi.stubGlobal("addEventListener", page.addEventListener.bind(page));
+  vi.stubGlobal("removeEventListener", page.removeEventListener.bind(page));
+  const atCrash = await noteCrash(async () => {
+    const left = [...marks];
+    page.dispatchEvent(new Event("pagehide"));
+    expect(marks.size).toBe(0);
+    return left;
+  });
+  expect(hasCrashed()).toBe(false);
+  for (const [key, value] of atCrash) {
+    marks.set(key, value);
+  }
+  expect(hasCrashed()).toBe(true);
 });

@@ -20,6 +20,8 @@ export function canRun(): boolean {
 }
 
 export class Device<Spec extends ModelSpec> {
+  /** URLs of the app's files that the worker has loaded. */
+  files: readonly string[] = [];
   readonly #worker: Worker;
   readonly #pending = new Map<number, Pending>();
   #last = 0;
@@ -47,7 +49,8 @@ export class Device<Spec extends ModelSpec> {
   }: StoredVersion<Spec>): Promise<Device<Spec>> {
     const device = new Device(version, spec);
     try {
-      await device.#send({ do: "load", model, spec, selfTest }, [model]);
+      const reply = await device.#send({ do: "load", model, spec, selfTest }, [model]);
+      device.files = reply.kind === "loaded" ? reply.files : [];
     } catch (error) {
       device.stop();
       throw error;

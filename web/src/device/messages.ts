@@ -27,7 +27,7 @@ export interface DeviceResult {
 }
 
 export type Reply =
-  | { readonly id: number; readonly kind: "loaded" }
+  | { readonly id: number; readonly kind: "loaded"; readonly files: readonly string[] }
   | { readonly id: number; readonly kind: "read"; readonly example: Float32Array }
   | { readonly id: number; readonly kind: "ran"; readonly logits: readonly Float32Array[] }
   | { readonly id: number; readonly kind: "found"; readonly result: DeviceResult }

@@ -30,10 +30,16 @@ export async function startRuntime(): Promise<void> {
   }
 }
 
+/** Return the URLs of the runtime's two files, in the build that this browser supports. */
+export async function findRuntime(): Promise<readonly [script: string, binary: string]> {
+  const relaxed = await supportsFeature("relaxedSimd");
+  const absolute = (url: string) => new URL(url, self.location.href).href;
+  return [absolute(relaxed ? glue : compatGlue), absolute(relaxed ? wasm : compatWasm)];
+}
+
 /** Load LiteRT for the CPU only, whose results equal the service's. */
 async function start(): Promise<void> {
-  const relaxed = await supportsFeature("relaxedSimd");
-  const binary = new URL(relaxed ? wasm : compatWasm, self.location.href).href;
+  const [script, binary] = await findRuntime();
   self.Module = {
     locateFile: (name) => (name.endsWith(".wasm") ? binary : name),
     printErr: (line) => {
@@ -44,7 +50,7 @@ async function start(): Promise<void> {
     },
   };
   await withoutGraphics(async () => {
-    await loadLiteRt(new URL(relaxed ? glue : compatGlue, self.location.href).href);
+    await loadLiteRt(script);
   });
 }
 

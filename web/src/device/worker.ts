@@ -6,7 +6,7 @@
 
 import type { Reply, Request } from "./messages";
 import { Runner } from "./runner";
-import { RuntimeFailed } from "./runtime";
+import { findRuntime, RuntimeFailed } from "./runtime";
 import { SelfTestFailed } from "./self_test";
 
 let runner: Runner | null = null;
@@ -23,7 +23,7 @@ async function answer(request: Request): Promise<Reply> {
     if (request.do === "load") {
       runner?.close();
       runner = await Runner.start(new Uint8Array(request.model), request.spec, request.selfTest);
-      return { id, kind: "loaded" };
+      return { id, kind: "loaded", files: [self.location.href, ...(await findRuntime())] };
     }
     if (runner === null) {
       throw new Error("no model was loaded");

@@ -3,7 +3,7 @@
  * `vite.config.ts` inserts the build's id and its list of files.
  */
 
-import { Shell } from "./shell";
+import { type Build, Shell } from "./shell";
 
 /** Types of service workers. TypeScript's own library for workers cannot be combined with the one for pages. */
 interface ExtendableEvent extends Event {
@@ -20,11 +20,10 @@ interface ServiceWorkerScope {
   addEventListener(kind: "install" | "activate", work: (event: ExtendableEvent) => void): void;
   addEventListener(kind: "fetch", work: (event: FetchEvent) => void): void;
 }
-declare const __SHELL__: { readonly build: string; readonly files: readonly string[] };
+declare const __SHELL__: Build;
 
 const scope = self as unknown as ServiceWorkerScope;
-const { build, files } = __SHELL__;
-const shell = new Shell(build, files, scope.registration.scope);
+const shell = new Shell(__SHELL__, scope.registration.scope);
 
 scope.addEventListener("install", (event) => event.waitUntil(shell.store().then(() => scope.skipWaiting())));
 scope.addEventListener("activate", (event) => event.waitUntil(shell.deleteOthers().then(() => scope.clients.claim())));

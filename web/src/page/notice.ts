@@ -9,6 +9,7 @@ export class Notice {
   readonly #retry = button("notice-retry");
   readonly #signIn = button("notice-sign-in");
   #again: (() => void) | null = null;
+  #shown: Failure | null = null;
 
   constructor(signIn: () => void) {
     this.#signIn.addEventListener("click", signIn);
@@ -27,6 +28,7 @@ export class Notice {
   show(failure: Failure, again: (() => void) | null = null): void {
     const { text, remedy } = messageFor(failure);
     this.#again = again;
+    this.#shown = failure;
     this.#retry.hidden = remedy !== "retry" || again === null;
     this.#signIn.hidden = remedy !== "sign-in";
     this.#text.textContent = text;
@@ -35,7 +37,15 @@ export class Notice {
     this.#box.scrollIntoView({ block: "nearest" });
   }
 
+  /** Remove the message of this failure, if it is still shown. */
+  withdraw(failure: Failure): void {
+    if (failure === this.#shown) {
+      this.clear();
+    }
+  }
+
   clear(): void {
+    this.#shown = null;
     this.#box.hidden = true;
     this.#text.textContent = "";
     this.#again = null;

@@ -2,6 +2,8 @@
 
 import type { Detection } from "../detection/boxes";
 import type { Detector } from "../detectors";
+import { MIN_SCORE } from "../limits";
+import type { DeviceStatus } from "./device_words";
 import { block, button, element, input, setText } from "./elements";
 import { colourOf } from "./stage";
 import { detectorTitle, duration, nameOf, percent, summary, whereabouts } from "./words";
@@ -26,15 +28,19 @@ export class Results {
   readonly #onDevice = input("on-device");
   readonly #deviceStatus = block("device-status");
   readonly #progress = element("model-progress", HTMLProgressElement);
-
+  readonly #proceed = button("device-action");
   readonly #correct = button("correct");
-  /** True once the user has moved the slider. */
-  #minScoreChosen = false;
+  /** The version's own threshold, which the slider can only show rounded. Null once the user has moved the slider. */
+  #threshold: number | null = this.#minScore.valueAsNumber / 100;
 
-  constructor(changed: () => void, switched: (on: boolean) => void, correct: () => void) {
+  constructor(changed: () => void, switched: (on: boolean) => void, proceed: () => void, correct: () => void) {
+    this.#proceed.addEventListener("click", () => {
+      this.#onDevice.focus(); // the button disappears
+      proceed();
+    });
     this.#correct.addEventListener("click", correct);
     this.#minScore.addEventListener("input", () => {
-      this.#minScoreChosen = true;
+      this.#threshold = null;
       this.#showMinScore();
       changed();
     });
@@ -45,15 +51,17 @@ export class Results {
 
   /** From 0 to 1. */
   get minScore(): number {
-    return this.#minScore.valueAsNumber / 100;
+    return this.#threshold ?? this.#minScore.valueAsNumber / 100;
   }
 
   /** Move the slider to a detector's own minimum score, unless the user has chosen one. */
   suggestMinScore(score: number): void {
-    if (!this.#minScoreChosen) {
+    this.#minScore.min = String(Math.round(Math.min(score, MIN_SCORE) * 100));
+    if (this.#threshold !== null) {
+      this.#threshold = score;
       this.#minScore.valueAsNumber = Math.round(score * 100);
-      this.#showMinScore();
     }
+    this.#showMinScore();
   }
 
   get source(): Source {
@@ -62,10 +70,6 @@ export class Results {
 
   set source(source: Source) {
     this.#radio(source).checked = true;
-  }
-
-  get onDevice(): boolean {
-    return this.#onDevice.checked;
   }
 
   set onDevice(on: boolean) {
@@ -79,6 +83,7 @@ export class Results {
   clear(status: string): void {
     this.showStatus(status);
     this.showColdStart(false);
+    this.showAlone(false);
     this.#detections.replaceChildren();
     for (const part of [this.#detections, this.#correct, this.#sources, this.#times, this.#notes, this.#agreement]) {
       part.hidden = true;
@@ -126,6 +131,11 @@ export class Results {
     block("coco-missing").hidden = !isShown;
   }
 
+  /** Show or hide the remark that the service has not answered, and this device has. */
+  showAlone(isShown: boolean): void {
+    block("device-alone").hidden = !isShown;
+  }
+
   /** Show or hide the explanation of a slow first answer. */
   showColdStart(isShown: boolean): void {
     block("cold-start").hidden = !isShown;
@@ -139,12 +149,11 @@ export class Results {
     this.#correct.focus();
   }
 
-  /**
-   * Show the state of the model on this device. `share` is the progress from 0 to 1, or "unknown";
-   * null if it is complete.
-   */
-  showDeviceStatus(words: string, share: number | "unknown" | null = null): void {
+  /** Show the state of the model on this device. */
+  showDeviceStatus({ words, share, action }: DeviceStatus): void {
     setText(this.#deviceStatus, words);
+    setText(this.#proceed, action ?? "");
+    this.#proceed.hidden = action === null;
     this.#progress.hidden = share === null;
     if (typeof share === "number") {
       this.#progress.value = share * 100;

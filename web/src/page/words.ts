@@ -4,7 +4,6 @@ import type { PendingCorrection } from "../api";
 import type { Agreement } from "../detection/agreement";
 import type { Box, Detection } from "../detection/boxes";
 import type { Detector } from "../detectors";
-import type { StoredModel } from "../device/store";
 import type { PreparedImage } from "../image";
 
 /** Number of classes that are named for each detector. More would not fit on a phone. */
@@ -68,11 +67,6 @@ export function detectorTitle({ task, labels: { version, names } }: Detector): s
   return `Detector ${task}, version ${version}: ${names.length} ${names.length === 1 ? "class" : "classes"}`;
 }
 
-/** Explain that this device runs another detector than the service. */
-export function substituteWords(service: string, device: string): string {
-  return `This device runs the small detector "${device}", because "${service}" is too large for browsers.`;
-}
-
 /** Explain why the results of two different detectors are not compared. */
 export function uncomparedWords(service: string, device: string): string {
   return `The service runs "${service}", and this device runs "${device}". They know different classes, so they are not compared.`;
@@ -99,14 +93,6 @@ export function scaledHint({ width, height, scaledFrom }: PreparedImage): string
   return scaledFrom === null
     ? null
     : `The image was too large for the service and was scaled in the browser, from ${scaledFrom.width} x ${scaledFrom.height} to ${width} x ${height} pixels.`;
-}
-
-/** Name the version that runs on this device, and the reason if it is not the latest. */
-export function deviceWords({ version, tooLarge }: Pick<StoredModel, "version" | "tooLarge">): string {
-  const words = `Model version ${version} runs on this device.`;
-  return tooLarge === null
-    ? words
-    : `${words} Version ${tooLarge.version} (${Math.round(tooLarge.bytes / 1e6)} MB) is too large for browsers.`;
 }
 
 /** Versions of the model; null if unknown. */

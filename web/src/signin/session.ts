@@ -7,7 +7,7 @@
  */
 
 import type { SignInConfig } from "../config";
-import { Failure } from "../failures";
+import { Failure, networkFailure } from "../failures";
 import { Cognito, type Network, type Person, personOf, refused, type Tokens } from "./cognito";
 import { challengeOf, randomText } from "./pkce";
 import { clearExcept, Shared, stored } from "./shared";
@@ -36,6 +36,8 @@ export interface Environment extends Network {
   /** This tab's storage, and the one of all tabs. */
   readonly storage: Storage;
   readonly sharedStorage: Storage;
+  /** Return whether the app's server answers. */
+  readonly isReachable: () => Promise<boolean>;
   /** Open a URL. With `replace`, it takes this page's place in the history. */
   readonly go: (url: string, replace: boolean) => void;
   /** URL to which the sign-in page returns: this page's folder, with its final slash. */
@@ -48,6 +50,8 @@ export class Session {
   #epoch: string;
   #tokens: Tokens | null;
   #refreshing: Promise<string> | null = null;
+  /** The person of a page that was opened without a network, and so without tokens. */
+  #resumed: Person | null = null;
   /** Allows changing the password. Only the page that follows `confirmPassword` has it. */
   #passwordToken: string | null;
 
@@ -68,7 +72,16 @@ export class Session {
   }
 
   get person(): Person | null {
-    return this.#tokens === null ? null : personOf(this.#tokens.access);
+    return this.#tokens === null ? this.#resumed : personOf(this.#tokens.access);
+  }
+
+  /** The person's choices, for all tabs. A page whose session has ended cannot leave any to the next person. */
+  get choices(): Pick<Storage, "getItem" | "setItem"> {
+    const { sharedStorage } = this.environment;
+    return {
+      getItem: (key) => sharedStorage.getItem(key),
+      setItem: (key, value) => (this.hasEnded ? undefined : sharedStorage.setItem(key, value)),
+    };
   }
 
   /** Changes with each sign-out, and whenever another person signs in. */
@@ -83,6 +96,21 @@ export class Session {
 
   get mayChangePassword(): boolean {
     return this.#passwordToken !== null;
+  }
+
+  /** Choose whether new tabs open for this person without a network, until the epoch ends. */
+  stayOffline(stays: boolean): void {
+    const { person } = this;
+    if (!this.hasEnded && (person !== null || !stays)) {
+      this.#shared.stay(stays ? person : null, this.#epoch);
+    }
+  }
+
+  /** If nobody can sign in for lack of a network, continue for the person who stays. That gives no token. */
+  async resumeOffline(): Promise<void> {
+    if (this.#tokens === null && this.#shared.staying !== null && !(await this.environment.isReachable())) {
+      this.#resumed = this.hasEnded ? null : this.#shared.staying;
+    }
   }
 
   /** Join the session of the other tabs and return true, or else go to the sign-in page. Throws `Failure`. */
@@ -135,13 +163,14 @@ export class Session {
 
   /** Return an access token that is valid for at least another minute. Throws `Failure`. */
   async accessToken(): Promise<string> {
-    if (this.#tokens === null || this.hasEnded) {
+    const tokens = this.#tokens;
+    if ((tokens ?? this.#resumed) === null || this.hasEnded) {
       throw new Failure("not-signed-in");
     }
-    if (this.#tokens.expires - this.environment.now() > MARGIN_MILLISECONDS) {
-      return this.#tokens.access;
+    if (tokens !== null && tokens.expires - this.environment.now() > MARGIN_MILLISECONDS) {
+      return tokens.access;
     }
-    this.#refreshing ??= this.#refresh(this.#tokens).finally(() => {
+    this.#refreshing ??= (tokens === null ? this.#join() : this.#refresh(tokens)).finally(() => {
       this.#refreshing = null;
     });
     return this.#refreshing;
@@ -153,6 +182,7 @@ export class Session {
       this.#shared.close(this.#tokens.refresh, this.#epoch);
     }
     this.#tokens = null;
+    this.#resumed = null;
     this.#passwordToken = null;
     // A page from the back/forward cache may share its tab with a later person's session.
     if ((this.environment.storage.getItem(TAB_EPOCH) ?? "") === this.#epoch) {
@@ -225,7 +255,7 @@ export class Session {
       }
       return;
     }
-    // The id itself must not stay in the browser, because it opens the person's drawings.
+    // The id itself must not outlast the session, because it opens the person's drawings.
     const person = await challengeOf(`session ${id}`);
     if (person !== this.#shared.epoch.person) {
       this.#shared.begin(person);
@@ -243,6 +273,19 @@ export class Session {
     clearExcept(this.environment.storage, [STARTED]);
     this.#epoch = this.#shared.epoch.id;
     this.environment.storage.setItem(TAB_EPOCH, this.#epoch);
+  }
+
+  /** Get the first token of a page that was opened without a network, as `signIn` would without a password. */
+  async #join(): Promise<string> {
+    const refresh = this.#shared.findJoinable();
+    if (refresh === undefined && !(await this.environment.isReachable())) {
+      throw networkFailure(undefined, this.environment.online());
+    }
+    const access = refresh === undefined ? null : await this.#renew(refresh);
+    if (access === null) {
+      throw new Failure("session-over");
+    }
+    return access;
   }
 
   async #refresh({ refresh }: Tokens): Promise<string> {

@@ -7,11 +7,13 @@
  * Each refresh token has an entry of its own, so that tabs cannot overwrite each other's, and any tab can revoke all.
  */
 
+import type { Person } from "./cognito";
 import { randomText } from "./pkce";
 
 const PREFIX = "edgetrain.";
 const EPOCH = "edgetrain.epoch";
 const REFRESH = "edgetrain.refresh.";
+const STAYING = "edgetrain.staying";
 /** Storage key of this browser's id. It outlasts a sign-out, or that would lift a suspension and the daily limit. */
 export const BROWSER = "edgetrain.browser";
 /** For this time after a password was typed, a new tab can join the session without it. */
@@ -45,6 +47,21 @@ export class Shared {
   begin(person: string | null): void {
     clearExcept(this.storage, [EPOCH, REFRESH, BROWSER]);
     this.storage.setItem(EPOCH, JSON.stringify({ id: randomText(), person }));
+  }
+
+  /** The person for whom a new tab opens without a network. They have no groups, because only the service knows those. */
+  get staying(): Person | null {
+    const entry = stored<Person & { epoch: string }>(this.storage, STAYING);
+    return entry?.epoch === this.epoch.id ? { id: entry.id, name: entry.name, groups: [] } : null;
+  }
+
+  /** Let a person stay for the rest of an epoch; with null, nobody. */
+  stay(person: Person | null, epoch: string): void {
+    if (person === null) {
+      this.storage.removeItem(STAYING);
+    } else {
+      this.storage.setItem(STAYING, JSON.stringify({ id: person.id, name: person.name, epoch }));
+    }
   }
 
   /** Note a refresh token that was issued in an epoch. */
