@@ -52,6 +52,7 @@ LOCK_FILE: Final = "cloud.lock"
 #: Held while an additional account is being started, so that a second caller waits for it.
 START_LOCK_FILE: Final = "start.lock"
 LOG_FILE: Final = "cloud.log"
+WEB_PORT_FILE: Final = "web-port"
 #: Thresholds of the garbage collector.
 #: Full collections are rare, because most objects are modules and service models, which stay.
 COLLECTIONS: Final = (2000, 10, 50)
@@ -288,7 +289,7 @@ def serve(
         server = CloudServer(port)
         servers = [server]
         try:
-            servers.append(web_server(server.port, free=port == 0))
+            servers.append(web_server(server.port, data_dir / WEB_PORT_FILE, free=port == 0))
             _serve(server, servers[-1], data_dir, on_ready, signals, settings)
         finally:
             stop_servers(servers)

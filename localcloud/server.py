@@ -8,10 +8,12 @@ modules. `process.py` creates one for the AWS endpoint, and one for the web site
 import errno
 import io
 import logging
+import re
 import socket
 import threading
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from cheroot import wsgi
@@ -226,12 +228,21 @@ class CloudServer:
             self._thread.join()
 
 
-def web_server(beside: int, *, free: bool) -> CloudServer:
-    """Create the web site's server on the port after `beside`, which is that of the AWS endpoint.
+def web_server(beside: int, record: Path, *, free: bool) -> CloudServer:
+    """Create the web site's server, on the port that it had when the AWS endpoint last had the port `beside`.
 
-    It takes any free port if that one is in use or does not exist, or if `free` is set.
+    Browsers keep a site's stored data by its port. The file `record` has both ports of the last start.
+
+    At other starts it takes the port after `beside`. It takes any free port if the wanted one is in use or does not
+    exist, or if `free` is set.
     """
-    return any_server(0 if free or beside >= LAST_PORT else beside + 1, threads=WEB_THREADS)
+    last = re.fullmatch(rf"{beside} ([0-9]{{1,5}})", record.read_text()) if record.exists() else None
+    wanted = beside + 1 if last is None else int(last[1])
+    server = any_server(0 if free or wanted > LAST_PORT else wanted, threads=WEB_THREADS)
+    # A port that is taken today stays in the record, so that browsers find their data again after the next start.
+    if last is None:
+        record.write_text(f"{beside} {server.port}")
+    return server
 
 
 def any_server(port: int, **settings: Any) -> CloudServer:

@@ -78,6 +78,20 @@ def test_names_outlast_a_restart(tmp_path):
     assert names[0] == names[1]
 
 
+def test_the_web_site_returns_to_its_port_with_the_endpoint(tmp_path):
+    """Browsers keep stored data by port. A start at which the port is taken does not change the next one's."""
+
+    def start(port: int) -> tuple[int, int]:
+        running = process.start(tmp_path, port=port)
+        process.stop(tmp_path)
+        return int(running.endpoint.rsplit(":", 1)[1]), int(running.web.rsplit(":", 1)[1])
+
+    port, web = start(0)
+    with socket.create_server((LOOPBACK, web)):
+        assert start(port)[1] != web
+    assert start(port) == (port, web)
+
+
 def test_a_killed_cloud_is_not_in_the_way(tmp_path):
     killed = process.start(tmp_path, port=0)
     os.kill(killed.pid, signal.SIGKILL)
