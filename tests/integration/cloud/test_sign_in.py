@@ -2,9 +2,11 @@
 
 import base64
 import hashlib
-import re
 import secrets
-from html import unescape
+import time
+from collections.abc import Iterator
+from fnmatch import fnmatch
+from html.parser import HTMLParser
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
@@ -13,13 +15,17 @@ import requests
 from joserfc import jwt
 from joserfc.jwk import KeySet
 
+from edgetrain.common.accounts import ACCESS_TOKEN_MINUTES
 from edgetrain.sdk.users import accounts as users
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
 from edgetrain.sdk.users.tokens import fetch_token
 from edgetrain.server.setup.web_site import make_config
+from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.shell import Shell
+from tests.helpers.cloud.target import in_an_account
 
 SECONDS = 30
+PASSWORD = "Correct-horse-battery-1"
 
 
 @pytest.fixture(scope="module")
@@ -39,11 +45,30 @@ def name() -> str:
     return f"user-{secrets.token_hex(4)}"
 
 
-def fields_of(page: str) -> tuple[str, dict[str, str]]:
-    action = re.search(r'<form method="post" action="([^"]*)"', page)
-    assert action, page
-    hidden = re.findall(r'<input type="hidden" name="([^"]*)" value="([^"]*)"', page)
-    return unescape(action[1]), {name: unescape(value) for name, value in hidden}
+@pytest.fixture
+def person(sign_in: SignIn, name: str) -> Iterator[str]:
+    """Create a person whose mails go to the mailbox simulator of SES, which accepts and discards them."""
+    users.invite(sign_in, name, email=f"success+{name}@simulator.amazonses.com", password=PASSWORD)
+    yield name
+    users.remove(sign_in, name)
+
+
+class Form(HTMLParser):
+    """The action and the hidden fields of a sign-in page's form. AWS's page has the same form twice."""
+
+    def __init__(self, page: str) -> None:
+        super().__init__()
+        self.action = ""
+        self.hidden: dict[str, str] = {}
+        self.feed(page)
+        assert self.action, page
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        given = {name: value or "" for name, value in attrs}
+        if tag == "form" and given.get("method", "").lower() == "post":
+            self.action = given["action"]
+        if tag == "input" and given.get("type") == "hidden":
+            self.hidden[given["name"]] = given.get("value", "")
 
 
 def through_the_page(outputs: dict[str, str], browser: requests.Session, name: str, password: str) -> dict[str, Any]:
@@ -66,10 +91,10 @@ def through_the_page(outputs: dict[str, str], browser: requests.Session, name: s
         timeout=SECONDS,
     )
     assert page.status_code == 200
-    action, fields = fields_of(page.text)
+    form = Form(page.text)
     back = browser.post(
-        outputs["SignInUrl"] + action,
-        data={**fields, "username": name, "password": password},
+        outputs["SignInUrl"] + form.action,
+        data={**form.hidden, "username": name, "password": password},
         allow_redirects=False,
         timeout=SECONDS,
     )
@@ -102,6 +127,16 @@ def versions(outputs: dict[str, str], token: str | None) -> int:
     headers = {} if token is None else {"Authorization": f"Bearer {token}"}
     url = f"{outputs['ApiUrl']}/models/no-such-task/versions"
     return requests.get(url, headers=headers, timeout=SECONDS).status_code
+
+
+def post_oauth(outputs: dict[str, str], what: str, **form: str) -> requests.Response:
+    """Post to an OAuth endpoint as the page does, without cookies."""
+    sent = {"client_id": outputs["WebClientId"], **form}
+    return requests.post(f"{outputs['SignInUrl']}/oauth2/{what}", data=sent, timeout=SECONDS)
+
+
+def refresh(outputs: dict[str, str], tokens: dict[str, Any]) -> dict[str, Any]:
+    return post_oauth(outputs, "token", grant_type="refresh_token", refresh_token=tokens["refresh_token"]).json()
 
 
 def test_a_person_signs_in_by_the_page_and_calls_the_api(outputs, sign_in, name):
@@ -143,6 +178,53 @@ def test_the_page_can_delete_the_cookie_and_reach_the_pools_api(outputs):
     body = {"AccessToken": "a.b.c", "PreviousPassword": "Correct-horse-1", "ProposedPassword": "Correct-horse-2"}
     refused = requests.post(settings["poolUrl"], json=body, headers=origin | call, timeout=SECONDS)
     assert (refused.json()["__type"], refused.headers["Access-Control-Allow-Origin"]) == ("NotAuthorizedException", "*")
+
+
+@pytest.mark.account("Sign-in: the mail for a forgotten password")
+def test_cognito_reports_the_mail_with_a_code_as_sent(outputs, sign_in, person):
+    """No API shows the mail itself. The pool has its text, and the answer says where it went."""
+    pool = sign_in.idp.describe_user_pool(UserPoolId=sign_in.pool_id)["UserPool"]
+    assert pool["VerificationMessageTemplate"]["EmailSubject"] == "Reset your password for Edgetrain"
+    who = {"ClientId": outputs["WebClientId"], "Username": person}
+    delivery = sign_in.idp.forgot_password(**who)["CodeDeliveryDetails"]
+    assert (delivery["DeliveryMedium"], delivery["AttributeName"]) == ("EMAIL", "email")
+    assert fnmatch(delivery["Destination"], "s*@s*")
+    # Without a code that waits, the error would be ExpiredCodeException.
+    with pytest.raises(sign_in.idp.exceptions.CodeMismatchException):
+        sign_in.idp.confirm_forgot_password(**who, ConfirmationCode="0000000", Password=f"New-{PASSWORD}")
+
+
+@pytest.mark.account("Sign-in: the cookie after a sign-out without a network")
+def test_the_cookie_signs_in_without_a_password_until_logout_is_visited(outputs, person):
+    browser = requests.Session()
+    home = f"{outputs['WebUrl']}/"
+
+    def visit(path: str, **query: str) -> str:
+        asked = {"client_id": outputs["WebClientId"], **query}
+        reply = browser.get(outputs["SignInUrl"] + path, params=asked, allow_redirects=False, timeout=SECONDS)
+        return reply.headers["Location"]
+
+    tokens = through_the_page(outputs, browser, person, PASSWORD)
+    assert visit("/oauth2/authorize", response_type="code", redirect_uri=home).startswith(f"{home}?code=")
+    assert visit("/logout", logout_uri=home) == home
+    assert urlsplit(visit("/oauth2/authorize", response_type="code", redirect_uri=home)).path == "/login"
+    # The page visits `/logout` after each sign-in, so that must not end its session. The late revocation does.
+    assert "access_token" in refresh(outputs, tokens)
+    assert post_oauth(outputs, "revoke", token=tokens["refresh_token"]).status_code == 200
+    assert refresh(outputs, tokens)["error"] == "invalid_grant"
+
+
+@pytest.mark.account("Sign-in: a session that really expires")
+def test_an_access_token_expires_and_is_refreshed_until_the_session_ends(outputs, sign_in, person):
+    if not in_an_account():
+        pytest.skip("it waits five minutes for a token to expire")
+    tokens = through_the_page(outputs, requests.Session(), person, PASSWORD)
+    assert (tokens["expires_in"], versions(outputs, tokens["access_token"])) == (ACCESS_TOKEN_MINUTES * 60, 404)
+    time.sleep(tokens["expires_in"])
+    eventually(lambda: versions(outputs, tokens["access_token"]) == 401, "the API refuses the token")
+    assert versions(outputs, refresh(outputs, tokens)["access_token"]) == 404
+    users.reset_password(sign_in, person)
+    assert refresh(outputs, tokens)["error"] == "invalid_grant"
 
 
 def test_a_token_of_the_pools_api_has_no_scope_and_is_forbidden(cloud, outputs, sign_in, name):
