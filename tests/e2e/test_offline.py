@@ -103,12 +103,12 @@ def test_a_restarted_browser_detects_without_a_network_until_its_user_signs_out(
         page = open_app(context).page
         expect(page.get_by_role("button", name="Sign in", exact=True)).to_be_visible()
         assert [name for name in page.evaluate("() => caches.keys()") if "models" in name] == []
-        assert not re.search(f"{bees}|\"ada", page.evaluate("() => JSON.stringify(localStorage)"))
+        assert not re.search(f'{bees}|"ada', page.evaluate("() => JSON.stringify(localStorage)"))
     assert watch.errors == []
 
 
 @at_every_step(["downloading", "running"])
-def test_the_detector_outlasts_an_interruption(site, visit, watch, step, interrupt):
+def test_the_detector_outlasts_an_interruption(site, visit, watch, image_files, step, interrupt):
     watch.expect("net::ERR_FAILED", "net::ERR_INTERNET_DISCONNECTED")
     tab = visit(service_workers="allow", **PHONE)
     tab.sign_in(site.person, PASSWORD)
@@ -123,7 +123,7 @@ def test_the_detector_outlasts_an_interruption(site, visit, watch, step, interru
     with interrupt(tab, site.person):
         for route in held:
             route.abort()
-        tab.choose_sample("Astronaut")
+        tab.choose(image_files["astronaut"])
         tab.status.filter(has_text=re.compile("Found: person|could not be processed")).wait_for()
         tab.page.locator("#agreement:visible, #device-alone:visible, #notice:visible").wait_for()
         assert step == "downloading" or tab.wait_until_found().startswith("Found: person")
@@ -183,12 +183,30 @@ def test_a_large_model_is_offered_where_the_browser_can_hold_it(site, see, watch
         expect(tabs[1].page.get_by_role("button", name=offer)).to_be_hidden()
         tab = tabs[4]
         assert Looking("phone").at("large-model", tab.page) == []
+        open_tab(tab.page, "Predict")
+        tab.page.get_by_role("switch", name="On this device").check()
+        expect(tab.page.get_by_role("dialog").get_by_role("button", name=offer)).to_be_visible()
+        press(tab.page, "Cancel")
+        assert tab.message().startswith("The model was not downloaded.")
+        open_tab(tab.page, "Detection")
         assert not [url for url in watch.requests if re.search(r"coco/.*model\.tflite", url)]
         tab.page.get_by_role("button", name=offer).click()
         expect(find_status(tab)).to_have_text("Model version 2 runs on this device.")
         tab.page.reload()
         tab.choose_sample("Astronaut")
         expect(tab.agreement).to_contain_text("Service and device agree")
+
+
+def test_predict_does_not_start_a_version_that_was_rolled_back(site, see, bees):
+    make_live(site, bees, 2)
+    tab = see(**PHONE)
+    tab.page.goto(f"{tab.url}#predict/{bees}")
+    expect(tab.page.get_by_text("Version 2 is live")).to_be_visible()
+    make_live(site, bees, 1)
+    switch_on(tab)
+    assert tab.message().startswith("Another version has gone live")
+    tab.page.reload()
+    expect(tab.page.get_by_text("Version 1 is ready on this device")).to_be_visible()
 
 
 def test_an_error_stays_in_its_place(see, watch, image_files):

@@ -3,7 +3,7 @@
 import { MAX_UNASKED_MODEL_BYTES } from "../limits";
 
 /** A running model takes about this multiple of its file's size in memory (ADR 10). */
-const MEMORY_PER_BYTE = 12;
+const MEMORY_PER_BYTE = 14;
 /** A model may take this fraction of the device's memory. */
 const MAX_MEMORY_SHARE = 0.5;
 /** The memory that is assumed in Safari and Firefox, which do not report it. */

@@ -1,6 +1,7 @@
 /** Runs a model in a worker, and returns its results to the page. */
 
 import { Failure } from "../failures";
+import { hasCrashed, isLarge, noteCrash } from "./capacity";
 import type { DeviceResult, ModelSpec, Reply, Request } from "./messages";
 import type { StoredVersion } from "./store";
 
@@ -47,9 +48,14 @@ export class Device<Spec extends ModelSpec> {
     spec,
     selfTest,
   }: StoredVersion<Spec>): Promise<Device<Spec>> {
+    const needsGuard = isLarge(model.byteLength);
+    if (needsGuard && hasCrashed()) {
+      throw new Failure("model-too-large");
+    }
     const device = new Device(version, spec);
+    const load = () => device.#send({ do: "load", model, spec, selfTest }, [model]);
     try {
-      const reply = await device.#send({ do: "load", model, spec, selfTest }, [model]);
+      const reply = await (needsGuard ? noteCrash(load) : load());
       device.files = reply.kind === "loaded" ? reply.files : [];
     } catch (error) {
       device.stop();

@@ -6,7 +6,6 @@ import { Failure, failureOf } from "../failures";
 import { keepFiles } from "../offline/keeping";
 import { SAMPLES } from "../samples/samples";
 import type { Session } from "../signin/session";
-import { hasCrashed, isLarge, noteCrash } from "./capacity";
 import { canRun, Device } from "./device";
 import type { LiveModels, Standing } from "./live_models";
 import type { KeptVersion } from "./store";
@@ -211,16 +210,12 @@ export class LocalDetector {
 
   /** Throws `Failure`. */
   async #start(task: string, kept: KeptVersion): Promise<boolean> {
-    if (isLarge(kept.bytes) && hasCrashed()) {
-      throw new Failure("model-too-large");
-    }
     const model = await this.models.load(task);
     if (model === null || model.version !== kept.version) {
       void this.models.update(task);
       return false;
     }
-    const start = () => Device.start(model);
-    const device = await (isLarge(kept.bytes) ? noteCrash(start) : start());
+    const device = await Device.start(model);
     if (!this.#isOn) {
       device.stop();
       return false;
