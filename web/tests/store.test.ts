@@ -244,17 +244,20 @@ test("a version that is rolled back during its download is not kept", async () =
   expect(await update(models)).toEqual(["stored", 2]);
 });
 
-test("a rollback also reaches a stored detector that is not selected", async () => {
+test.each([
+  [true, "stored", 1],
+  [false, "offered", undefined],
+])("a rollback reaches a stored detector that is not in use; downloads: %s", async (mayDownload, standing, version) => {
   await load(undefined, "bees");
   goLive(1);
   vi.stubGlobal("addEventListener", () => undefined);
   vi.stubGlobal("removeEventListener", () => undefined);
   const models = openModels();
-  const following = models.follow();
-  await vi.waitFor(() => expect(models.standing("bees").kind).toBe("stored"));
+  const following = models.follow({ mayDownload });
+  await vi.waitFor(() => expect(models.standing("bees").kind).toBe(standing));
   models.stop();
   await following;
-  expect((await findKept("bees"))?.version).toBe(1);
+  expect((await findKept("bees"))?.version).toBe(version);
 });
 
 test("a large model is downloaded on request, and so are its later versions", async () => {

@@ -48,6 +48,7 @@ export class LiveModels {
   readonly #unstored = new Map<string, { readonly kept: KeptVersion; readonly model: StoredModel }>();
   /** Ends the checks and the downloads. */
   #following = new AbortController();
+  #mayDownload = true;
 
   constructor(private readonly api: Pick<Api, "liveVersions" | "modelFiles">) {}
 
@@ -67,9 +68,14 @@ export class LiveModels {
     return unstored === undefined ? loadKept(task, DETECTOR) : { ...unstored, model: unstored.model.slice(0) };
   }
 
-  /** Check all stored and requested detectors, now and then regularly, until `stop`. */
-  async follow(): Promise<void> {
+  /**
+   * Check all stored and requested detectors, now and then regularly, until `stop` or the next call.
+   * Without `mayDownload`, a version that is no longer live is only deleted.
+   */
+  async follow({ mayDownload }: { readonly mayDownload: boolean }): Promise<void> {
+    this.stop();
     this.#following = new AbortController();
+    this.#mayDownload = mayDownload;
     const { signal } = this.#following;
     while (!signal.aborted) {
       const tasks = new Set([...(await listKeptDetectors()), ...this.#standings.keys()]);
@@ -143,7 +149,8 @@ export class LiveModels {
     if (live.id === kept?.id) {
       return { kind: "stored" };
     }
-    if (isLarge(bytes) && !this.#accepted.has(task)) {
+    signal.throwIfAborted();
+    if (!this.#mayDownload || (isLarge(bytes) && !this.#accepted.has(task))) {
       await this.#drop(task);
       return { kind: "offered", version, bytes };
     }

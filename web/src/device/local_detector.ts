@@ -47,16 +47,14 @@ export class LocalDetector {
   #adjusted: Promise<void> = Promise.resolve();
   #isQueued = false;
 
-  /** If the switch is on, the stored detectors follow their live versions from now on, in whichever place. */
+  /** The stored detectors are checked from now on, in whichever place, and also while the switch is off. */
   constructor(
     private readonly models: LiveModels,
     private readonly session: Pick<Session, "choices" | "stayOffline">,
   ) {
     models.changed = () => this.#adjustSoon();
     this.#isOn = session.choices.getItem(ON_DEVICE) === "true";
-    if (this.#isOn) {
-      void models.follow();
-    }
+    void models.follow({ mayDownload: this.#isOn });
   }
 
   get isOn(): boolean {
@@ -94,11 +92,10 @@ export class LocalDetector {
   switch(isOn: boolean): void {
     this.#isOn = isOn;
     this.session.choices.setItem(ON_DEVICE, String(isOn));
+    void this.models.follow({ mayDownload: isOn });
     if (isOn) {
-      void this.models.follow();
       this.retry();
     } else {
-      this.models.stop();
       this.session.stayOffline(false);
       this.#stop();
     }
