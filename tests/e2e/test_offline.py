@@ -183,7 +183,7 @@ def test_a_large_model_is_offered_where_the_browser_can_hold_it(site, see, watch
         expect(tabs[1].page.get_by_role("button", name=offer)).to_be_hidden()
         tab = tabs[4]
         assert Looking("phone").at("large-model", tab.page) == []
-        open_tab(tab.page, "Predict")
+        tab.page.goto(f"{tab.url}#predict/coco")
         tab.page.get_by_role("switch", name="On this device").check()
         expect(tab.page.get_by_role("dialog").get_by_role("button", name=offer)).to_be_visible()
         press(tab.page, "Cancel")
