@@ -5,7 +5,7 @@ import type { LabelledBox } from "./correction/geometry";
 import type { Detection } from "./detection/boxes";
 import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
 import type { Size } from "./image";
-import { MIN_SCORE, NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
+import { NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
 
 /** Provides the access token for requests. */
 export interface Signer {
@@ -64,12 +64,6 @@ export interface ModelFile {
   readonly size: number;
 }
 
-/** A published version, with the names and sizes of its files. */
-export interface ModelVersion {
-  readonly version: number;
-  readonly files: readonly Pick<ModelFile, "name" | "size">[];
-}
-
 /** Failure kinds for the status codes of the review routes. */
 const REVIEWING = { 403: "not-a-reviewer", 404: "feedback-gone", 409: "already-reviewed" } as const;
 
@@ -84,8 +78,8 @@ export class Api {
   /**
    * Detect objects in a JPEG, encoded as base64. The service stores `name` with the image, but does not interpret it.
    */
-  async detect(task: string, name: string, file: string): Promise<ServiceResult> {
-    const query = new URLSearchParams({ task, min_score: String(MIN_SCORE) });
+  async detect(task: string, name: string, file: string, minScore: number): Promise<ServiceResult> {
+    const query = new URLSearchParams({ task, min_score: String(minScore) });
     const started = performance.now();
     const request = postRequest({ name: name.slice(0, NAME_CHARACTERS), file });
     const { body, headers } = await this.call(`/detections?${query}`, request);
@@ -191,11 +185,22 @@ export class Api {
 
   /** Fetch the tasks whose live version is a detector, on whichever endpoint. */
   async liveDetectors(): Promise<readonly string[]> {
+    return (await this.#liveTasks()).filter(({ kind }) => kind === "detection").map(({ task }) => task);
+  }
+
+  /** Fetch the live version of each task that has one. */
+  async liveVersions(): Promise<ReadonlyMap<string, number>> {
+    return new Map((await this.#liveTasks()).map(({ task, version }) => [task, version]));
+  }
+
+  async #liveTasks(): Promise<readonly { task: string; kind: unknown; version: number }[]> {
     const { body } = await this.call("/predictions");
-    return parseResponse(() => {
-      const tasks = list(fields(body, "answer")["tasks"], "tasks").map((task) => fields(task, "task"));
-      return tasks.filter(({ kind }) => kind === "detection").map(({ task }) => text(task, "task"));
-    });
+    return parseResponse(() =>
+      list(fields(body, "answer")["tasks"], "tasks").map((entry) => {
+        const { task, kind, version } = fields(entry, "task");
+        return { task: text(task, "task"), kind, version: number(version, "version") };
+      }),
+    );
   }
 
   /** Fetch the tasks whose newest version is a detector, whether or not it is live. */
@@ -206,22 +211,6 @@ export class Api {
         .filter((model) => model["is_detector"] === true)
         .map(({ task }) => text(task, "task")),
     );
-  }
-
-  async latestVersion(task: string): Promise<number> {
-    const { body } = await this.call(`/models/${encodeURIComponent(task)}/latest`);
-    return parseResponse(() => number(fields(body, "answer")["version"], "version"));
-  }
-
-  /** Yield the versions before `version`, newest first. */
-  async *versionsBefore(task: string, version: number): AsyncGenerator<ModelVersion> {
-    let next: string | null = String(version);
-    while (next !== null) {
-      const { body } = await this.call(`/models/${encodeURIComponent(task)}/versions?next=${next}`);
-      const page = parseResponse(() => parseVersions(body));
-      yield* page.versions;
-      next = page.next;
-    }
   }
 
   /** Fetch a version's list of files, with download URLs that are valid for a few minutes. */
@@ -326,23 +315,14 @@ function numbers(value: unknown, where: string, count: number): number[] {
   return row;
 }
 
-function parseVersions(body: unknown): { readonly versions: readonly ModelVersion[]; readonly next: string | null } {
-  const page = fields(body, "answer");
-  const versions = list(page["versions"], "versions").map((value) => {
-    const row = fields(value, "version");
-    return { version: number(row["version"], "version"), files: list(row["files"], "files").map(parseNameAndSize) };
-  });
-  return { versions, next: page["next"] === null ? null : text(page["next"], "next") };
-}
-
-function parseNameAndSize(value: unknown): Pick<ModelFile, "name" | "size"> {
-  const file = fields(value, "file");
-  return { name: text(file["name"], "file.name"), size: number(file["size"], "file.size") };
-}
-
 function parseFile(value: unknown): ModelFile {
   const file = fields(value, "file");
-  return { ...parseNameAndSize(file), url: text(file["url"], "file.url"), sha256: text(file["sha256"], "file.sha256") };
+  return {
+    name: text(file["name"], "file.name"),
+    size: number(file["size"], "file.size"),
+    url: text(file["url"], "file.url"),
+    sha256: text(file["sha256"], "file.sha256"),
+  };
 }
 
 /** Run a parser. Throws `Failure` if the response does not have the expected form. */

@@ -59,6 +59,7 @@ export type FailureKind =
   | "no-model"
   | "model-download"
   | "model-altered"
+  | "model-declined"
   | "model-unknown"
   | "feature-missing"
   | "model-too-large"
@@ -209,7 +210,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "not-served": () =>
     plain("This task has no live version. Choose another one, or ask an operator to promote a version."),
   "version-changed": () => retry("Another version went live while the file was being answered. Try again."),
-  "version-replaced": () => plain("Another version has gone live, which may need other windows. Reload the page."),
+  "version-replaced": () => plain("Another version has gone live, which may need other input. Reload the page."),
   "self-test-failed": () =>
     plain("On this device the model fails its test input, so it is not used here. The service can still answer."),
   "no-model": () =>
@@ -218,11 +219,12 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     retry("The model could not be downloaded to this device. Check the connection and try again."),
   "model-altered": () =>
     retry("The downloaded model is not the published one (its SHA-256 differs), so it was deleted. Try again."),
+  "model-declined": () => retry("The model was not downloaded. Try again, or switch off On this device."),
   "model-unknown": () =>
     plain("This page does not understand the published model. Reload the page: it may be older than the model."),
   "feature-missing": () =>
     plain("This round requires a feature that this page lacks. Reload the page to get its newest version."),
-  "model-too-large": () => plain("This model is too large for browsers. The service can still answer."),
+  "model-too-large": () => plain("This model needs more memory than this device has. The service can still answer."),
   "model-closed": () => plain("An operator has not opened this version for download. The service can still answer."),
   "model-onnx": () => plain("This model is an ONNX file, which this page cannot run. The service can still answer."),
   "no-wasm": () =>

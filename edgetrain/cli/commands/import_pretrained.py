@@ -43,7 +43,7 @@ def import_pretrained(
             "--model",
             help=(
                 "`ssd-mobilenet-v2`: 23 classes, 10 MB; it becomes version 1. `detr-resnet-50`: COCO's 80 classes, "
-                "downloaded from the Hugging Face hub (167 MB); it is too large for browsers and small devices."
+                "downloaded from the Hugging Face hub (167 MB); it is too large for small devices."
             ),
             show_default="ssd-mobilenet-v2",
         ),
@@ -103,7 +103,7 @@ def _promote(deployment: "Deployment", document: "PretrainedDocument") -> str:
 
 def _advise(document: "PretrainedDocument") -> None:
     """Say after an import of DETR where it runs, and how to change that."""
-    console.note("It is too large for browsers and small devices; they keep the version that they run.")
+    console.note("It is too large for small devices, which keep their version. Browsers ask before its download.")
     if document.endpoint is None:
         console.note(f"To make it live: `edgetrain models promote objects --version {document.version}`")
     else:

@@ -56,7 +56,7 @@ def test_it_is_downloaded_converted_registered_and_promoted(edgetrain_, served, 
         "objects version 2 (huggingface:facebook/detr-resnet-50, Apache-2.0) is registered",
         f"objects version 2 is live on endpoint {ENDPOINT}",
     ]
-    for words in ("downloading", "converting", "too large for browsers", "models promote objects --version 1"):
+    for words in ("downloading", "converting", "too large for small devices", "models promote objects --version 1"):
         assert words in outcome.stderr
     assert live(served) == 2
     assert stored(served, keys.MODEL_FILE) == MODEL == (cache / keys.MODEL_FILE).read_bytes()

@@ -3,6 +3,8 @@
 import type { Api } from "../api";
 import { fields, list, number } from "../checks";
 import { canRun, Device } from "../device/device";
+import { confirmDownload } from "../device/large_download";
+import { makeLiveCheck } from "../device/live_check";
 import type { ModelSpec } from "../device/messages";
 import { DETECTOR, type Description, type Progress, readOptional, storedVersion } from "../device/store";
 import { Failure } from "../failures";
@@ -40,12 +42,16 @@ export async function startOnDevice(api: Api, task: ServedTask, progress: Progre
   if (!canRun()) {
     throw new Failure("no-wasm");
   }
+  const checkLive = makeLiveCheck(api, task.task, task.version);
+  await checkLive();
   const files = await api.modelFiles(task.task, task.version);
+  await confirmDownload(task.task, task.version, files);
   const description: Description<Spec> = task.kind === "detection" ? DETECTOR : TASK;
   const stored = await storedVersion(task.task, task.version, files, description, progress);
   const reference = await readOptional(task.task, files, REFERENCE);
   const device = await Device.start(stored);
-  return { ask: askDevice(device, task, reference), stop: () => device.stop() };
+  const ask = askDevice(device, task, reference);
+  return { ask: (...question) => checkLive().then(() => ask(...question)), stop: () => device.stop() };
 }
 
 function askDevice(device: Device<Spec>, task: ServedTask, reference: Reference | null): Ask {
