@@ -6,10 +6,13 @@ import type { Context } from "./console/screen";
 import { Outbox } from "./correction/outbox";
 import { showOutbox } from "./correction/outbox_view";
 import { Detectors } from "./detectors";
+import { LiveModels } from "./device/live_models";
+import { LocalDetector } from "./device/local_detector";
 import { deleteModels } from "./device/store";
 import { failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
 import { linkTo, type PlaceName } from "./links";
+import { isReachable } from "./offline/keeping";
 import { block, button } from "./page/elements";
 import { Notice } from "./page/notice";
 import { type Place, Places } from "./places";
@@ -47,11 +50,13 @@ async function start(): Promise<void> {
       fetching: (...request) => fetch(...request),
       now: () => Date.now(),
       online: () => navigator.onLine,
+      isReachable,
       go: (url, replace) => (replace ? location.replace(url) : location.assign(url)),
       home: HOME,
     });
     if (!(await continueSignIn(session, notice))) {
       await deleteModelsOfOthers(session);
+      await session.resumeOffline();
       showApp(config, session, notice);
     }
   } catch (error) {
@@ -73,8 +78,14 @@ function showApp(config: Config, session: Session, notice: Notice): void {
   const open: Place[] = [
     signedIn ? consolePlace("home", "Tasks", context, "home-state") : { name: "home", title: HOME_TITLE },
     { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
-    ...(signedIn ? placesFor(config, context, person.id) : []),
+    ...(signedIn ? placesFor(config, session, context, person.id) : []),
   ];
+  // A message belongs to the place that has shown it. This listener comes first, so that the next place's stays.
+  addEventListener("hashchange", () => notice.clear());
+  if (!signedIn) {
+    // Nobody can sign in without a network, but the person who stays can go on detecting.
+    addEventListener("offline", () => void session.resumeOffline().then(() => session.person && location.reload()));
+  }
   const places = new Places(open, linkTo(signedIn && !context.rights.operates ? "detection" : "overview"));
   ending.stop = () => {
     learn.leave();
@@ -84,9 +95,10 @@ function showApp(config: Config, session: Session, notice: Notice): void {
 }
 
 /** Return the places that a signed-in user may use. */
-function placesFor({ tasks }: Config, context: Context, person: string): readonly Place[] {
+function placesFor({ tasks }: Config, session: Session, context: Context, person: string): readonly Place[] {
   const { api, notice, rights } = context;
-  const detectors = new Detectors(tasks, api, localStorage);
+  const detectors = new Detectors(tasks, api, session.choices);
+  const local = new LocalDetector(new LiveModels(api), session);
   const outbox = new Outbox(api, person);
   showOutbox(outbox, notice);
   let see: See | undefined;
@@ -98,7 +110,7 @@ function placesFor({ tasks }: Config, context: Context, person: string): readonl
       name: "see",
       title: "Detect objects in an image",
       entered: () => {
-        see ??= new See(detectors, api, outbox, notice);
+        see ??= new See(detectors, local, api, outbox, notice);
         see.enter();
       },
       left: () => see?.leave(),
@@ -135,7 +147,6 @@ function consolePlace(name: PlaceName, title: string, context: Context, root = `
     },
     left: () => {
       visit.abort();
-      context.notice.clear();
       block(root).replaceChildren();
     },
   };
