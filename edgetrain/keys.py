@@ -461,6 +461,15 @@ def update(run_id: str, round_number: int, client: str) -> str:
     return round_prefix(run_id, round_number) + f"updates/{client}.safetensors"
 
 
+#: Files that are sent for predictions, and their answers.
+PREDICTIONS_PREFIX: Final = "predictions/"
+
+
+def prediction_file(sender: str, file: str) -> str:
+    """Return the prefix of a file's pieces, records and answers."""
+    return f"{PREDICTIONS_PREFIX}{sender}/{file}/"
+
+
 #: Parts of updates that devices and sites have not finished uploading.
 UPLOADS_PREFIX: Final = "uploads/"
 

@@ -32,6 +32,7 @@ from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 from edgetrain.server.api.routes.base import ApiRoute
+from stacks.constructs.answer_file import create_answer_file
 from stacks.constructs.fleet_watch import create_fleet_watch
 from stacks.constructs.http_api import HttpApi, Route
 from stacks.constructs.promotion_workflow import PromotionWorkflow
@@ -157,6 +158,9 @@ class EdgeStack(Stack):
         promotion = PromotionWorkflow(
             self, "Promotion", storage=storage, inference=inference, target=target, layers=layers, lambdas=lambdas
         )
+        answer_file = create_answer_file(
+            self, storage=storage, inference=inference, target=target, layers=layers, lambdas=lambdas
+        )
         route_functions = RouteFunctions(
             stack=self,
             target=target,
@@ -167,6 +171,7 @@ class EdgeStack(Stack):
             inference=inference,
             federated=federated,
             promotion=promotion,
+            answer_file=answer_file.function.function_arn,
             urls={"SIGN_IN_URL": sign_in_url, "API_URL": api.url},
             keeps_images=settings.keep_images == "day",
             idle_poll_seconds=settings.idle_poll_seconds,
@@ -203,8 +208,8 @@ class EdgeStack(Stack):
             devices=authoriser.function,
         )
         self.api = api
-        # By name: the routes' functions, the devices' authoriser, the steps of `Promotion`, and the two below.
-        self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions}
+        # By name: the routes' functions, the devices' authoriser, the steps of `Promotion`, and the three others.
+        self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions, "AnswerFile": answer_file}
         self.functions["WatchFleet"] = create_fleet_watch(
             self, storage=storage, target=target, layers=layers, lambdas=lambdas
         )

@@ -100,7 +100,8 @@ def _declarations(tags: set[str], operations: set[str]) -> str:
     readers = Readers(document["components"]["schemas"])
     for methods in document["paths"].values():
         for operation in methods.values():
-            if tags & set(operation["tags"]) or operation["operationId"] in operations:
+            is_wanted = tags & set(operation["tags"]) or operation["operationId"] in operations
+            if is_wanted and "200" in operation["responses"]:
                 readers.of(operation["responses"]["200"]["content"]["application/json"]["schema"])
     return "".join(
         f"\nexport const {name} = {reader};\nexport type {name} = Read<typeof {name}>;\n"

@@ -77,7 +77,7 @@ def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
         "answers": golden_predictions.answers_cases(),
         "decisions": golden_predictions.decisions_cases(),
         "outliers": golden_outliers.list_outlier_cases(),
-        "logs": golden_recordings.list_log_cases(),
+        "sensors": golden_recordings.list_sensor_cases(),
         "sounds": golden_recordings.list_sound_cases(),
         "draws": golden_training.draws_cases(),
         "handwriting": golden_training.handwriting_cases(),
@@ -105,7 +105,7 @@ def tolerance_for(name: str) -> float:
     """Return by how much the numbers of a file may differ between CPUs."""
     if name.startswith("training"):
         return OF_STEPS
-    return {"images": OF_THE_MODEL, "rows": OF_STEPS, "logs": OF_STEPS, "sounds": OF_STEPS}.get(name, OF_NUMPY)
+    return {"images": OF_THE_MODEL, "rows": OF_STEPS, "sensors": OF_STEPS, "sounds": OF_STEPS}.get(name, OF_NUMPY)
 
 
 def differences(stored: Any, expected: Any, tolerance: float, path: str = "cases") -> Iterator[str]:

@@ -1,11 +1,9 @@
-"""Golden vectors for predictions in the browser: how the predictor reads rows and arrays, and what it makes of logits.
+"""Golden vectors for predictions in the browser: how the predictor reads typed input, and what it makes of logits.
 
 `expected` is null if the predictor refuses the input.
-With `only_python`, the browser has to refuse what the predictor reads.
+A browser has to read the rows that are `plain`. It may refuse any other, but must never read it differently.
 """
 
-import base64
-import io
 import json
 import tempfile
 from collections.abc import Sequence
@@ -21,7 +19,6 @@ from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
 from edgetrain.inputs.tables.examples import Form
-from edgetrain.inputs.tables.reading import JOINED
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers, logits_to_probabilities
 from edgetrain.models.inference.interfaces import describe_interface
@@ -98,48 +95,19 @@ TYPED: Final[Sequence[tuple[Column, str]]] = (
     (Category("A", ["1", "2", "0"]), "None|yes|TRUE|-0|2,0"),
     (Category("A", ["-0", "0", "0.1"]), "-0.0|0.0|-0"),
     (Category("A", ["maybe", "no", "yes"]), "Y|n|1|2"),
-)
-ONLY_PYTHON: Final[Sequence[tuple[Column, str]]] = (
+    (Category("A", ["no", "yes"]), "|".join(EVERY)),
     (NUMBER, "\u0663"),
     (WORD, "\u0667"),
     (DAY_FIRST, "1.2.24|3 Feb 2024"),
 )
-#: Column `A`, and a file that also has a column of numbers, `B`.
-FILES: Final[Sequence[tuple[Column, str]]] = (
-    (NUMBER, "A,B\n1.5,2\n,3\nnone,4\n-999,5\n"),
-    (NUMBER, '\ufeffId, b ,a\r\n"x,""y""\nz",1,"2,5"\r\n\r\n,,\r\nw,2, 3\r\n'),
-    (NUMBER, "sep=;\nA;B\n1,5;2\n1.234;3\n"),
-    (NUMBER, "A;B\n1.234;2,5\n"),
-    (NUMBER, "A;B\n1.234;2.5\n"),
-    (NUMBER, "A;B\n1.234;2\n"),
-    (NUMBER, "A;B\n1.234;2.5\n100;3\n"),
-    (NUMBER, "A;B\n1.5;2\n1,5;3\n"),
-    (NUMBER, 'A,B\n1.234,2\n"1.300,5",3\n'),
-    (Number("A"), "A;B\n1,025;2\n"),
-    (Number("A"), "A;B\n1.025;2\n"),
-    (Number("A", mean=1.2), "A;B\n1.025;2\n"),
-    (Number("A", mean=1300.0, deviation=200.0), "A;B\n1.250;2\n1,250;2\n"),
-    (Number("A", decimal="."), "A;B\n1.025;2\n"),
-    (Category("A", ["average", "good"]), "A,B\ngood,2\ngood,4\naverage,3\n"),
-    (NUMBER, "Readings of May\n\n# made by hand\nA;B\n1;2\n# pause\nA;B\n3;4\nSource: the logger\n"),
-    (NUMBER, '"A","B"\n"1",1.5,2\n'),
-    (NUMBER, "# A,B\n1,2,\n3,4,\n"),
-    (NUMBER, "A\tB\r1\t2\r3\t4"),
-    (NUMBER, "A,C\n1,2\n"),
-    (NUMBER, "A,B,B\n1,2,3\n"),
-    (NUMBER, "A,B\n1,2\n1,2,3\n"),
-    (FLAG, "A,B\nY,1\nN,2\n,3\n"),
-    (FLAG, "A,B\nyes,1\n0,2\n"),
-    (FLAG, "A,B\nyes,1\n2,2\n"),
-    (TEXT, 'A,B\n"one, ""two""\nthree",1\n#late,2\n,3\n'),
-    (TEXT, 'A\tB\n"open\t1\nplain\t2\n"whole"\t3\n"two\nlines"\t4\n"last\t5'),
-    (TEXT, 'B\tA\n1\t"open\n\n2\tso "called" plot\n3\t"valid\n4\tcell"\n'),
-    (TEXT, 'A,B\n"open,1\nso "called" plot,2\n'),
-    (TEXT, 'B,A\n1,"open\n2,plain\n'),
-    (TEXT, 'A,B\n"two\nso "called" lines",2\n'),
-    (WORD, "A,B\nnone,1\n7,2\n"),
-    (Category("A", ["F", "M", "true"]), "A,B\nf,1\nyes,2\nfalse,3\n"),
-    (Category("A", ["no", "yes"]), "A,B\n" + "".join(f"{word},1\n" for word in EVERY)),
+PLAIN: Final[Sequence[tuple[Column, str]]] = (
+    (NUMBER, "81.5| 81,5 |1.234|-1e3|+.5|5.||NA|-999|-999.0|Unknown"),
+    (Number("A", mean=7.0, unit="kg"), "12 kg|12,5kg|12"),
+    (Number("A", mean=1.2, decimal=","), "1,025|1.5"),
+    (WORD, "STRASSE| b\u00a0 1|1.5|None|other||-999"),
+    (DAY_FIRST, "2024-02-29|2024-02-03 07:05|2024-02-03T19:05:09|"),
+    (Date("A", PARTS, zone="+09:00"), "2023-02-07 06:00"),
+    (TEXT, "so long|7.0|"),
 )
 ARRAYS: Final = (
     "[[[1, 2, 3], [4, 5, 6]]]",
@@ -181,38 +149,25 @@ def spec_of(
 
 
 def rows_cases() -> list[Case]:
-    """Return the encodings of a form's row (`typed`) and of files (`csv`)."""
+    """Return the encodings of a form's row, whose only field has the text `typed`."""
     cases = []
-    for typed, only_python in ((TYPED, False), (ONLY_PYTHON, True)):
+    for typed, is_plain in ((PLAIN, True), (TYPED, False)):
         for column, cells in typed:
             columns = Columns(column, missing=["-999", "unknown"])
-            for cell in cells.split("|"):
-                encoded = _encoded(columns, "rows.json", json.dumps([{"A": cell}]))
-                cases.append({"typed": cell, "only_python": only_python, **encoded})
-    for column, text in FILES:
-        encoded = _encoded(Columns(column, Number("B"), missing=["-999"]), "rows.csv", text)
-        cases.append({"csv": text, "only_python": False, **encoded})
+            cases += [{"typed": cell, "plain": is_plain, **_encode_cell(columns, cell)} for cell in cells.split("|")]
     return cases
 
 
 def arrays_cases() -> list[Case]:
-    """Return the examples in JSON and in `.npy` files (`file`, in base64), for a model of [2,
-    3] numbers from 0 to 10.
-    """
-    numbers = np.arange(12).reshape(2, 2, 3) % 11
-    saved = [numbers.astype(kind) for kind in ("<f4", ">f8", "<i8", "<i2", "u1", "?")]
-    files = [("x.json", text.encode()) for text in ARRAYS]
-    for array in (*saved, numbers[0], numbers.reshape(2, 6), numbers.reshape(2, 3, 2), numbers * np.nan):
-        np.save(written := io.BytesIO(), array)
-        files.append(("x.npy", written.getvalue()))
+    """Return the examples in typed JSON, for a model of 2 x 3 numbers from 0 to 10."""
     spec = spec_of((2, 3), "ab", x_range=[0, 10])
     cases = []
-    for name, body in files:
+    for text in ARRAYS:
         try:
-            expected = checked_inputs(name, _read(spec, name, body), (2, 3), (0, 10)).ravel().tolist()
+            expected = checked_inputs("x", _read(spec, text), (2, 3), (0, 10)).ravel().tolist()
         except InputInvalid, DataFileInvalid, DataInvalid:
             expected = None
-        cases.append({"name": name, "file": base64.b64encode(body).decode(), "expected": expected})
+        cases.append({"typed": text, "expected": expected})
     return cases
 
 
@@ -263,19 +218,19 @@ def decisions_cases() -> list[Case]:
     ]
 
 
-def _read(spec: TaskSpec, name: str, body: bytes) -> Any:
+def _read(spec: TaskSpec, json_text: str) -> Any:
     form = Form.from_spec(spec)[0] if TABLE_COLUMNS in spec.preprocessing else None
     with tempfile.TemporaryDirectory() as folder:
-        (file := Path(folder, name)).write_bytes(body)
+        file = Path(folder, "typed.json")
+        file.write_text(json_text, encoding="utf-8")
         return read_input_file(describe_interface(spec), form, file)
 
 
-def _encoded(columns: Columns, name: str, text: str) -> Case:
+def _encode_cell(columns: Columns, cell: str) -> Case:
     spec = spec_of((columns.width,), "ab", table_columns=columns.to_json())
     try:
-        table: Table = _read(spec, name, text.encode())
-        expected = {"x": columns.encode(table, alone=True).ravel().tolist(), "lines": table.lines.tolist()}
+        table: Table = _read(spec, json.dumps([{"A": cell}]))
+        x = columns.encode(table, alone=True).ravel().tolist()
     except InputInvalid, DataFileInvalid:
         return {"columns": columns.to_json(), "expected": None}
-    notes = [remark for remark, _ in table.notes if not remark.startswith(("Skipped", JOINED))]
-    return {"columns": columns.to_json(), "expected": {**expected, "notes": notes}}
+    return {"columns": columns.to_json(), "expected": {"x": x, "notes": [remark for remark, _ in table.notes]}}

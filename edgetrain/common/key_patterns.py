@@ -27,6 +27,8 @@ BATCHES: Final = "runs/*/rounds/*/batches.json"
 UPDATES: Final = "runs/*/rounds/*/updates/*.safetensors"
 # Parts of updates that devices and sites are still uploading.
 UPDATE_PARTS: Final = "uploads/*"
+# Files that are sent for predictions, and their answers.
+PREDICTION_FILES: Final = f"{keys.PREDICTIONS_PREFIX}*"
 # The counts and sums from devices' own test sets.
 TALLIES: Final = "runs/*/rounds/*/tallies/*.json"
 # The list of the updates that count in a round.

@@ -22,9 +22,11 @@ from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
 
 #: What it reads in ModelsBucket: the histograms that were published with each version, the pointer to each task's live
-#: version, and the versions' manifests. In DataBucket it deletes expired images, which it cannot read.
+#: version, and the versions' manifests. In DataBucket it deletes expired images, and in RunsBucket expired files for
+#: predictions. It can read neither.
 ACCESS: Final = Access(
     data=Objects(lists_versions=(patterns.INCOMING,), deletes_versions=(patterns.INCOMING,)),
+    runs=Objects(lists_versions=(patterns.PREDICTION_FILES,), deletes_versions=(patterns.PREDICTION_FILES,)),
     models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
 )
 
@@ -35,6 +37,7 @@ def create_fleet_watch(
     """Create the function WatchFleet with its EventBridge rule. `lambdas` is the folder with the handlers' code."""
     names = {
         "DATA_BUCKET": storage.data.bucket_name,
+        "RUNS_BUCKET": storage.runs.bucket_name,
         "MODELS_BUCKET": storage.models.bucket_name,
         "LEDGER_TABLE": storage.state_table.table_name,
     }

@@ -62,6 +62,7 @@ class RouteFunctions:
         inference: The SageMaker endpoints.
         federated: The stack with the state machine of runs, and with the mask keeper.
         promotion: The state machine that promotes versions.
+        answer_file: The ARN of the function that answers files for predictions.
         urls: Further variables that a function may declare, such as `API_URL`, with their values.
         keeps_images: Whether images that are sent for detection are stored.
         signs_rollouts: Whether the API may sign roll-outs.
@@ -77,6 +78,7 @@ class RouteFunctions:
     inference: Inference
     federated: FederatedStack
     promotion: PromotionWorkflow
+    answer_file: str
     urls: Mapping[str, str]
     keeps_images: bool
     signs_rollouts: bool
@@ -139,13 +141,15 @@ class RouteFunctions:
         )
 
     def _build_grants(self, spec: Function) -> list[iam.PolicyStatement]:
-        """Return the statements that `Access` cannot express: for the publisher's key and the mask keeper."""
+        """Return the statements that `Access` cannot express: for the publisher's key and other functions."""
         grants = [
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
             for action in spec.publisher
         ]
         if spec.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
             grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
+        if spec.starts_answering:
+            grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[self.answer_file]))
         return grants
 
     @cached_property
@@ -195,6 +199,7 @@ class RouteFunctions:
             ),
             "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),
             "SERVER_MEMORY_MB": str(self.federated.memory.server_mb),
+            "ANSWER_FILE": self.answer_file,
             "MASK_KEEPER": self.federated.mask_keeper,
             "PUBLISHER_KEY": self.publisher.key_id,
             "API_ROLLOUTS": "yes" if self.signs_rollouts else "no",

@@ -12,7 +12,7 @@ from PIL import Image
 from playwright.sync_api import expect
 
 import edgetrain
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.clients.device.folders import Files
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import HubUnavailable, UsageError
@@ -28,7 +28,7 @@ from tests.helpers.entrances import ask_device
 
 __all__ = ["phone", "served"]  # fixtures
 
-ROW = {"Heat": "81,5 °C", "Line": "<i>C</i>", "Age": "", "Serviced": "01.02.2024"}
+ROW = {"Heat": "81,5 °C", "Line": "<i>C</i>", "Age": "", "Serviced": "2024-02-01"}
 
 
 def python(task, given):
@@ -38,7 +38,7 @@ def python(task, given):
 
 
 @pytest.mark.parametrize("where", PLACES)
-def test_a_form_and_a_file_of_rows(phone, watch, tmp_path, where):
+def test_a_form(phone, watch, where):
     watch.expect("400")
     page = phone("pumps")
     page.run_on(where)
@@ -59,34 +59,22 @@ def test_a_form_and_a_file_of_rows(phone, watch, tmp_path, where):
     expect(bars).to_have_text([f"{label}{100 * share:.0f} %" for share, label in ranked])
     assert axe(page.page) == []
     look_at(page, "form")
+    assert len(phone.sent) == (3 if where == "the service" else 0)
 
-    rows = [
-        f"=A{at};{at % 90},5;{'ABZ'[at % 3]};{at % 9 or ''};{at % 28 + 1}.03.2024"
-        for at in range(limits.PREDICTION_ROWS + 1)
-    ]
-    (file := tmp_path / "pumps.csv").write_text("\n".join(["Id;Heat;Line;Age;Serviced", *rows]))
-    page.choose(file)
-    page.answered(f"10,001 rows of pumps.csv answered by version 1 on {where}.")
-    expect(page.page.get_by_role("list", name="Notes").get_by_role("listitem")).to_have_text(
-        [
-            "Categories of Line that the task does not know count as none of its own (Z).",
-            "Columns that the model does not use: Id.",
-        ]
-    )
-    assert page.saved()[1][:3] == ["'=A0", "0,5", "A"]
-    np.testing.assert_allclose(page.numbers(3), python("pumps", file), atol=1e-5)
-    look_at(page, "file")
-    assert len(phone.sent) == (5 if where == "the service" else 0)
+    page.field("Age").press_sequentially("3")
+    expect(bars).to_have_count(0)
+    page.press("Fill in a sample")
+    expect(page.field("Heat")).to_have_value("70")
 
 
 @pytest.mark.parametrize("where", PLACES)
 def test_arrays_and_images(phone, image_files, tmp_path, where):
     page = phone("activity")
     page.run_on(where)
-    np.save(file := tmp_path / "window.npy", np.random.default_rng(0).normal(size=(12, 2)))
-    page.choose(file)
+    window = np.random.default_rng(0).normal(size=(12, 2)).tolist()
+    page.type({"Numbers as JSON": str(window)})
     page.answered(f"on {where}")
-    np.testing.assert_allclose(page.numbers(3), python("activity", file), atol=1e-5)
+    np.testing.assert_allclose(page.numbers(3), python("activity", [window]), atol=1e-5)
     look_at(page, "steps")
 
     page = phone("prices")  # the switch stays as it is
@@ -173,11 +161,16 @@ def test_trees_answer_as_their_learner_by_every_entrance(site, phone, tmp_path):
     files = {name: (folder / name).read_bytes() for name in (keys.MODEL_FILE, keys.SPEC_FILE, keys.SELF_TEST_FILE)}
     with serving(site, {"forest": files}):
         page = phone("forest")
-        for where in PLACES:
-            page.run_on(where)
-            page.choose(file)
-            page.answered(f"rows.csv answered by version 1 on {where}")
-            np.testing.assert_allclose(page.numbers(1), wanted, atol=1e-4)
+        page.choose(file)
+        page.answered("rows.csv answered by version 1 on the service")
+        np.testing.assert_allclose(page.numbers(1), wanted, atol=1e-4)
+        page.run_on("this device")
+        # A row for each heat, with the lines in turn.
+        for at, heat in enumerate(heats):
+            line = ["", *"ABZ"][at % 4]
+            page.type({"heat": heat, "line": line})
+            page.answered("Answered by version 1 on this device")
+            np.testing.assert_allclose(page.numbers(1)[0], wanted[4 * at + at % 4], atol=1e-4)
 
 
 def test_one_table_of_files_gets_equal_answers_by_every_entrance(site, phone, watch, tmp_path):
@@ -196,7 +189,8 @@ def test_one_table_of_files_gets_equal_answers_by_every_entrance(site, phone, wa
                 edgetrain.predict(VERSIONS / task, file)
             assert (refusal in reply["error"]["message"], refusal in messages[0], lines) == (True, True, [])
         page = phone(task)
-        for where in PLACES:
+        # Only an image can stay on the device.
+        for where in PLACES if task == "shades" else PLACES[:1]:
             page.run_on(where)
             page.choose(file)
             if refusal is None:
@@ -211,10 +205,12 @@ def test_the_menus_say_how_rows_are_written(phone, watch, where):
     watch.expect("400")
     page = phone("pumps")
     page.run_on(where)
-    page.type({**ROW, "Age": "1,250", "Serviced": "02/13/2024"})
+    is_sent = where == "the service"
+    page.type({**ROW, "Age": "1,250", "Serviced": "02/13/2024" if is_sent else "2024-02-13"})
     expect(page.field("Age")).to_have_accessible_description(re.compile("or a choice of the decimal mark"))
     page.field("Decimal mark").select_option("comma")
-    page.field("Order of dates").select_option("month-first")
+    if is_sent:
+        page.field("Order of dates").select_option("month-first")
     page.answered(f"on {where}")
     np.testing.assert_allclose(
         page.numbers(3), python("pumps", [{**ROW, "Age": 1.25, "Serviced": "2024-02-13"}]), atol=1e-5

@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file
-from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, served
+from tests.helpers.browser.predict_page import VERSIONS, look_at, phone, served
 from tests.helpers.browser.site import play_tones
 from tests.helpers.browser.views import axe
 from tests.helpers.meters import make_meter
@@ -23,7 +23,7 @@ TRACK_SPY = """() => {
     window.tracks = [];
     devices.getUserMedia = (wish) => open(wish).then((stream) => (tracks.push(...stream.getTracks()), stream));
 }"""
-#: As on iOS, where only a user's gesture may ask.
+#: As on iOS only a user's gesture may ask.
 ASK_AS_IOS = """(answer) => {
     DeviceMotionEvent.requestPermission = async () => (window.event?.isTrusted ? answer : "denied");
 }"""
@@ -34,16 +34,16 @@ FEEDS = {
 }
 
 
-def compare_with_python(page, task, file, where, tolerance=1e-5):
+def compare_with_python(page, task, file):
     page.choose(file)
-    page.answered(f"{file.name} answered by version 1 on {where}")
+    page.answered(f"{file.name} answered by version 1 on the service")
     predictor = Predictor(VERSIONS / task)
     wanted = predictor.predict(read_file(predictor, file))
     rows = page.saved()[1:]
     assert [row[: len(wanted.spans[0])] for row in rows] == [
         [str(time).removesuffix(".0") for time in span] for span in wanted.spans
     ]
-    np.testing.assert_allclose(page.numbers(wanted.values.shape[-1]), wanted.values, atol=tolerance, err_msg=file.name)
+    np.testing.assert_allclose(page.numbers(wanted.values.shape[-1]), wanted.values, atol=1e-5, err_msg=file.name)
     return [row[2] for row in rows], [one.get("label") or "" for one in wanted.to_documents()]
 
 
@@ -57,10 +57,9 @@ def choose_sensors(page):
         page.field(f"Unit of {column}").select_option(label=unit)
 
 
-@pytest.mark.parametrize("where", PLACES)
-def test_sound_files(phone, tmp_path, where):
+def test_sound_files(phone, watch, tmp_path):
+    watch.expect("400")
     page = phone("tones")
-    page.run_on(where)
     for name, rate, subtype in (
         ("narrow.wav", 8_000, "PCM_16"),
         ("deep.wav", 96_000, "PCM_24"),
@@ -71,30 +70,28 @@ def test_sound_files(phone, tmp_path, where):
     ):
         samples = play_tones(rate)
         soundfile.write(tmp_path / name, np.stack([1.5 * samples, 0.5 * samples], 1), rate, subtype)
-        labels, wanted = compare_with_python(page, "tones", tmp_path / name, where, 1e-3)
+        labels, wanted = compare_with_python(page, "tones", tmp_path / name)
         assert (labels, {*labels}) == (wanted, {"low", "<b>high</b>", ""})
     expect(page.answers.get_by_role("row")).to_contain_text(["Time", "low", "<b>high</b>", "Silence"])
     assert axe(page.page) == []
     look_at(page, "sound")
 
     soundfile.write(clip := tmp_path / "clip.wav", play_tones(8_000)[:3_000], 8_000)
-    assert compare_with_python(page, "tones", clip, where, 1e-3) == (["low"], ["low"])
+    assert compare_with_python(page, "tones", clip) == (["low"], ["low"])
     expect(page.page.get_by_role("list", name="Probabilities")).to_be_visible()
     clip.write_bytes(clip.read_bytes()[:40])
     page.choose(clip)
-    expect_problem(page, "cannot decode the file")
-    assert bool(phone.sent) == (where == "the service")
+    expect_problem(page, "clip.wav")
 
 
-@pytest.mark.parametrize("where", PLACES)
-def test_a_log(phone, tmp_path, where):
+def test_a_log(phone, watch, tmp_path):
+    watch.expect("400")
     first = datetime.fromisoformat("2026-03-02T09:00:00")
     times = np.delete(np.arange(900) / 30 + np.random.default_rng(0).uniform(0, 0.01, 900), range(400, 450)).round(3)
     rows = [f"{first + timedelta(seconds=at)},{np.sin(at / 3):.3f},{np.cos(at / 2):.3f},0.1,Ada" for at in times]
     (file := tmp_path / "day.csv").write_text("\n".join(["time,gx,ax,<i>az</i>,who", *rows]))
     page = phone("moves")
-    page.run_on(where)
-    labels, wanted = compare_with_python(page, "moves", file, where)
+    labels, wanted = compare_with_python(page, "moves", file)
     assert (labels, len({*labels})) == (wanted, 3)
     notes = page.page.get_by_role("list", name="Notes").get_by_role("listitem")
     expect(notes).to_contain_text(["Gaps in time", "higher rate", "does not use: who"])
@@ -102,35 +99,30 @@ def test_a_log(phone, tmp_path, where):
     look_at(page, "log")
 
     page = phone("speeds")
-    compare_with_python(page, "speeds", file, where)
+    compare_with_python(page, "speeds", file)
     look_at(page, "log-numbers")
     file.write_text(file.read_text().replace("time", "other"))
     page.choose(file)
     expect_problem(page, "there is no column time")
-    page.page.get_by_text("How the file is written").click()
     page.field("Rate").fill("20")
     page.field("Rate").blur()
     page.answered("84 windows of day.csv")
-    assert bool(phone.sent) == (where == "the service")
 
 
-@pytest.mark.parametrize("where", PLACES)
-def test_a_forecast(phone, tmp_path, where):
+def test_a_forecast(phone, tmp_path):
     make_meter(72).drop([30, 31])[::-1].to_csv(file := tmp_path / "meter.csv", index=False)
     page = phone("usage")
-    page.run_on(where)
     expect(page.page.get_by_text("a forecast of kwh 2 hours ahead")).to_be_visible()
-    compare_with_python(page, "usage", file, where)
+    compare_with_python(page, "usage", file)
     assert page.saved()[0] == ["start", "end", "at", "predicted kwh"]
     expect(page.answers.first.get_by_role("row")).to_contain_text(["Forecast", "2025-01-03 01:00", "2025-01-03 00:00"])
     assert axe(page.page) == []
     look_at(page, "forecast")
 
     make_meter(24).to_csv(day := tmp_path / "day.csv", index=False)
-    compare_with_python(page, "usage", day, where)
+    compare_with_python(page, "usage", day)
     expect(page.page.get_by_text("at 2025-01-01 01:00")).to_be_visible()
     look_at(page, "one-forecast")
-    assert bool(phone.sent) == (where == "the service")
 
 
 def test_the_microphone(phone):

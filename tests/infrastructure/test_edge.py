@@ -17,6 +17,9 @@ from tests.helpers.templates.reading import EDGE, INFERENCE, STACKS, Assembly, g
 #: Route -> its key, its rate limit per second and its burst limit.
 ROUTES = {
     "MakePredictions": ("POST /predictions", 50, 100),
+    "SendFilePiece": ("POST /prediction-files/{file}", 50, 100),
+    "GetFileAnswers": ("GET /prediction-files/{file}", 50, 100),
+    "DeletePredictionFile": ("POST /prediction-files/{file}/delete", 50, 100),
     "ListServedTasks": ("GET /predictions", 100, 200),
     "GetServedTask": ("GET /predictions/{task}", 100, 200),
     "DetectObjects": ("POST /detections", 50, 100),
@@ -92,6 +95,7 @@ AUTHORISER = "AuthoriseDevice"
 #: Route -> its function.
 SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
     **dict.fromkeys(("ListServedTasks", "GetServedTask"), "GetLabels"),
+    **dict.fromkeys(("SendFilePiece", "GetFileAnswers", "DeletePredictionFile"), "PredictionFiles"),
     "AddEvaluation": "AddUpdate",
     "GetSiteProgram": "GetSiteWork",
     "GetVersionMonitoring": "GetMonitoring",
@@ -109,7 +113,7 @@ SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
     **dict.fromkeys(("SetSchedule", "PauseSchedule", "ResumeSchedule", "CompareVersions"), "PlanRun"),
     "SetScheduleStages": "RollOutModel",
 }
-FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion", *TICKS]
+FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion", "AnswerFile", *TICKS]
 #: Function -> the scope with which machine users reach its routes, besides that of people.
 OWN_SCOPES = {
     **dict.fromkeys(("ListFeedback", "GetFeedback", "ReviewFeedback"), "review"),
@@ -176,10 +180,18 @@ SHOWS_FLEET = {
     *rows("Query", "DEVICE-REPORTS", "ROLLOUTS", "SITE-WORK#*"),
     *rows("BatchGetItem", "CHECK-INS#*", "SOURCES"),
 }
+DELETES_FILES = {
+    "s3:ListBucketVersions ${RunsBucket.Arn} predictions/*",
+    "s3:DeleteObjectVersion ${RunsBucket.Arn}/predictions/*",
+}
+KEEPS_FILES = {*reads("Runs", "predictions/*"), "s3:PutObject ${RunsBucket.Arn}/predictions/*", *DELETES_FILES}
 #: Function -> the purpose of its role, except for log and traces.
 #: Listing a prefix finds the newest version, and tells missing keys.
 GRANTS = {
     "MakePredictions": ENDPOINTS,  # no bucket and no table: it cannot store an input
+    "PredictionFiles": {*KEEPS_FILES, "lambda:InvokeFunction ${AnswerFileFunction.Arn}"},
+    # It cannot read a model's weights.
+    "AnswerFile": {*KEEPS_FILES, *reads("Models", *LABELS, ONNX, "models/*/reference.json"), *ENDPOINTS},
     "DetectObjects": {
         "s3:PutObject ${DataBucket.Arn}/incoming/*",
         *ENDPOINTS,
@@ -231,8 +243,11 @@ GRANTS = {
         *(f"states:{action}Execution {EXECUTIONS}" for action in ("Describe", "Stop")),
     },
     "GetLabels": {
-        *(f"s3:GetObject ${{ModelsBucket.Arn}}/{label}" for label in (*LABELS, ONNX)),
-        *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (*LABELS, ONNX, "models/*")),
+        *reads(
+            "Models", *LABELS, ONNX, MANIFEST, "models/*/access.json", "models/*/manifest.sig", "models/*/lapse.json"
+        ),
+        *reads("Runs", RUN),
+        "s3:ListBucket ${ModelsBucket.Arn} models/*",
     },
     "GetLatestModel": {
         f"s3:GetObject ${{ModelsBucket.Arn}}/{MANIFEST}",
@@ -424,6 +439,7 @@ GRANTS = {
         *reads("Models", MANIFEST, SERVED, "models/*/reference.json"),
         "s3:ListBucketVersions ${DataBucket.Arn} incoming/*",
         "s3:DeleteObjectVersion ${DataBucket.Arn}/incoming/*",
+        *DELETES_FILES,
         *rows("Query GetItem PutItem", "WATCHES#*#*", "DRIFT#*#*", "ROLLOUTS", "ATTENTION"),
         *rows("Query DeleteItem", "COUNTS", "DUE-JUDGEMENTS", "ATTENTION"),
         *rows("PutItem", "SOURCES", "DUE-JUDGEMENTS"),
@@ -526,7 +542,7 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
             scopes = ["contribute"] if route in CONTRIBUTING else ["detect"]
             scopes += [OWN_SCOPES[SERVED_BY[route]]] if SERVED_BY[route] in OWN_SCOPES else []
             named = [f"edgetrain/{scope}" for scope in scopes]
-            named = ["edgetrain/predict", "openid"] if "/predictions" in declared["RouteKey"] else named
+            named = ["edgetrain/predict", "openid"] if "/prediction" in declared["RouteKey"] else named
             assert declared["AuthorizationScopes"] == [*named, "edgetrain/admin"]
 
 

@@ -36,7 +36,7 @@ WITH_ACCOUNTING = ["${LayersAccounting}", "${LayersCode}", "${LayersDependencies
 KEEPER_VARIABLE = {"MASK_KEEPER": "${KeepMasksFunction.Arn}"}
 CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice", "RollOutModel", "InviteToFleet"}
 #: The functions of the stack Edge: those of routes, that of the state machine `Promotion`, and the ticks.
-OF_EDGE = [*ROUTES, "ServeVersion", *TICKS]
+OF_EDGE = [*ROUTES, "ServeVersion", "AnswerFile", *TICKS]
 
 
 def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:

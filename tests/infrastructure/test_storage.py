@@ -168,12 +168,10 @@ def test_abandoned_uploads_end(aws: Assembly, bucket: str) -> None:
 def test_runs_become_cheap_and_are_not_deleted(aws: Assembly) -> None:
     bucket = aws.resources(STORAGE, "AWS::S3::Bucket")["RunsBucket"]["Properties"]
     rules = {rule["Id"]: rule for rule in bucket["LifecycleConfiguration"]["Rules"]}
-    parts = rules.pop("AbandonedParts")
-    assert (parts["Prefix"], parts["ExpirationInDays"], parts["NoncurrentVersionExpiration"]) == (
-        "uploads/",
-        1,
-        {"NoncurrentDays": 1},
-    )
+    for name, prefix in (("AbandonedParts", "uploads/"), ("AbandonedFiles", "predictions/")):
+        rule = rules.pop(name)
+        assert (rule["Prefix"], rule["ExpirationInDays"]) == (prefix, 1)
+        assert rule["NoncurrentVersionExpiration"] == {"NoncurrentDays": 1}
     assert set(rules) == {"AbandonedUploads", "ColdRuns", "NoncurrentVersions"}
     assert rules["ColdRuns"]["Prefix"] == "runs/"
     assert rules["ColdRuns"]["Transitions"] == [{"StorageClass": "INTELLIGENT_TIERING", "TransitionInDays": 30}]

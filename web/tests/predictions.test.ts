@@ -1,16 +1,17 @@
-/** The browser reads input and makes answers as Python's predictor does, and asks the service within its limits. */
+/** The browser reads typed input and makes answers as Python's predictor does, and asks the service within its limits. */
 
 import { describe, expect, test } from "vitest";
 import { Api } from "../src/api";
 import { checkAnswer, parseSelfTest, SelfTestFailed } from "../src/device/self_test";
 import { Failure } from "../src/failures";
 import { PREDICTION_BYTES } from "../src/limits";
-import { answerFile } from "../src/predict/answer_file";
+import { writeAnswers } from "../src/predict/answer_file";
 import type { Input } from "../src/predict/asking";
+import { writeCsv } from "../src/predict/csv";
 import { Head, PredictionsReply, ServedTask } from "../src/predict/responses";
 import { askService } from "../src/predict/service";
 import { answerOf, answerOfLogits, chosen, findConfidence, type Task } from "../src/prediction/answers";
-import { examplesOfJson, examplesOfNpy, isNpy, sizeOf } from "../src/prediction/arrays";
+import { examplesOfJson, sizeOf } from "../src/prediction/arrays";
 import { decideClass, type Thresholds, thresholdsIn } from "../src/prediction/decisions";
 import { splitHeads } from "../src/prediction/heads";
 import {
@@ -22,8 +23,6 @@ import {
   Reference,
 } from "../src/prediction/outliers";
 import { encode, parseColumns } from "../src/tables/columns";
-import { decoded, readCsv, writeCsv } from "../src/tables/csv";
-import { listUnused } from "../src/tables/table";
 import { cases, expectNear } from "./golden";
 
 const REFUSED = expect.objectContaining({ kind: "input-invalid" });
@@ -38,48 +37,45 @@ test("a model with several heads answers by head", () => {
   const task: Task = { kind: "regression", labels: ["u", "a", "b", "h"], steps: [], takes: "arrays", heads };
   const answer = answerOfLogits(task, Float32Array.of(Math.log(3), 0.875, 0.125, -2));
   expect(splitHeads(task, answer).map((head) => chosen(head.task, head.answer))).toEqual([["yes"], ["a"], []]);
-  const [titles, cells] = answerFile(task, null, [answer]).trim().split(/\r?\n/);
+  const [titles, cells] = writeAnswers(task, null, [answer]).trim().split(/\r?\n/);
   expect(titles).toContain("team: predicted,team: probability a,team: probability b,hours: predicted hours");
   expect(cells).toBe("0,yes,0.25,0.75,a,0.875,0.125,-2");
 });
 
-interface Rows {
-  readonly typed?: string;
-  readonly csv?: string;
-  readonly only_python: boolean;
+interface Row {
+  readonly typed: string;
+  readonly plain: boolean;
   readonly columns: unknown;
-  readonly expected: { x: number[]; lines: number[]; notes: string[] } | null;
+  readonly expected: { x: number[]; notes: string[] } | null;
 }
 
-test.each(cases<Rows>("rows"))("rows %#: $typed $csv", ({ typed = "", csv, only_python, columns, expected }) => {
-  const read = () => {
-    const form = { names: ["A"], rows: [[typed]], lines: null, separator: "," };
-    const table = csv === undefined ? form : readCsv(decoded(Buffer.from(csv)), ["A", "B"]);
-    return { ...encode(parseColumns(columns), table), lines: table.lines ?? [0] };
-  };
-  if (expected === null || only_python) {
-    expect(expected !== null).toBe(only_python);
-    expect(read).toThrow(REFUSED);
-    return;
-  }
-  const { x, lines, notes } = read();
-  expectNear([...x], expected.x, 1e-7);
-  expect({ lines, notes }).toEqual({ lines: expected.lines, notes: expected.notes });
+const typeRow = (text: string, notation = {}) => ({ cells: new Map([["A", text]]), notation });
+
+test.each(cases<Row>("rows"))(
+  "row %# is read as by Python, or refused: $typed",
+  ({ typed, plain, columns, expected }) => {
+    let read: ReturnType<typeof encode>;
+    try {
+      read = encode(parseColumns(columns), typeRow(typed));
+    } catch (error) {
+      expect(error).toMatchObject({ kind: "input-invalid", facts: { column: "A" } });
+      expect(plain).toBe(false);
+      return;
+    }
+    expect(read.notes).toEqual(expected?.notes);
+    expectNear([...read.x], expected?.x ?? [], 1e-7);
+  },
+);
+
+test("the chosen decimal mark decides a number that has two readings", () => {
+  const columns = parseColumns({ columns: [{ kind: "number", name: "A" }], missing: [] });
+  expect(() => encode(columns, typeRow("1,250"))).toThrow(REFUSED);
+  expect([...encode(columns, typeRow("1,250", { decimal_mark: "comma" })).x]).toEqual([1.25]);
+  expect(() => encode(columns, typeRow("1,250", { decimal_mark: "point" }))).toThrow(REFUSED);
 });
 
-test.each([
-  [["gout"], 1],
-  [["flu", ...Array(9).fill("gout")], 0],
-  [["flu", ...Array(10).fill("gout")], 1],
-])("a rare category is noted only if it is frequent in the input %#", (cells: string[], count) => {
-  const columns = [{ kind: "category", name: "illness", values: ["flu"] }];
-  const table = { names: ["illness"], rows: cells.map((cell) => [cell]), lines: null, separator: "," };
-  expect(encode(parseColumns({ columns, missing: [], with_rare: ["illness"] }), table).notes).toHaveLength(count);
-});
-
-test.each(cases<{ file: string; expected: number[] | null }>("arrays"))("arrays %#: $name", ({ file, expected }) => {
-  const [task, bytes] = [{ shape: [2, 3], x_range: [0, 10] }, Buffer.from(file, "base64")];
-  const read = () => [...(isNpy(bytes) ? examplesOfNpy(task, bytes) : examplesOfJson(task, decoded(bytes)))];
+test.each(cases<{ typed: string; expected: number[] | null }>("arrays"))("arrays %#: $typed", ({ typed, expected }) => {
+  const read = () => [...examplesOfJson({ shape: [2, 3], x_range: [0, 10] }, typed)];
   if (expected === null) {
     expect(read).toThrow(REFUSED);
   } else {
@@ -138,32 +134,8 @@ test("a model has to give the answer of its self-test", () => {
 describe("files", () => {
   test("a cell that a spreadsheet would run stays text, and a number stays a number", () => {
     const row = ["=1+1", "+A1", "-2+3", "@SUM(A1)", " =1", "-2.5", "-", "a;=1", 'say "hi"', -0.5];
-    expect(writeCsv([row], ",")).toBe(`\ufeff'=1+1,'+A1,'-2+3,'@SUM(A1),' =1,-2.5,-,"a;'=1","say ""hi""",-0.5\r\n`);
-    expect(writeCsv([["\x1b[2J\t=1\n=2"]], ",")).toBe("\ufeff\\x1b[2J\\t=1\\n=2\r\n");
-  });
-
-  test("the answers follow their rows, with the file's separator", () => {
-    const task: Task = { takes: "rows", kind: "classification", labels: ["no", "=yes"], steps: [] };
-    const file = answerFile(task, readCsv("Id;A\nx;1,5\n", ["A"]), [
-      answerOfLogits(task, Float32Array.of(Math.log(3))),
-    ]);
-    expect(file).toBe(`\ufeffId;A;predicted;probability no;probability =yes\r\nx;"1,5";'=yes;0,25;0,75\r\n`);
-  });
-
-  test("a column that the task ignores on purpose gets no note, and may be absent", () => {
-    const table = readCsv("Id,A,B\n1,2,3\n", ["A"]);
-    expect(listUnused(table, ["A"], ["id", "absent"])).toEqual(["Columns that the model does not use: B"]);
-  });
-
-  test("lines that quotes join are named if they may be rows", () => {
-    const table = readCsv('A,B\n"two\nlines",1\n"never,2\nagain",3\n', ["A"]);
-    expect(listUnused(table, ["A", "B"])).toEqual(["Lines that quotes join into one row: 4-5"]);
-  });
-
-  test("what this page cannot read is refused", () => {
-    expect(() => decoded(Buffer.from("Größe", "latin1"))).toThrow(REFUSED);
-    expect(() => readCsv('A,B\n1,"2\n', ["A"])).toThrow(refusal({ detail: "line 2 has a quote that is not closed" }));
-    expect(() => readCsv("A,B\n", ["A"])).toThrow(REFUSED);
+    expect(writeCsv([row])).toBe(`'=1+1,'+A1,'-2+3,'@SUM(A1),' =1,-2.5,-,"a;'=1","say ""hi""",-0.5\r\n`);
+    expect(writeCsv([["\x1b[2J\t=1\n=2"]])).toBe("\\x1b[2J\\t=1\\n=2\r\n");
   });
 });
 
@@ -207,12 +179,11 @@ describe("the service", () => {
     return { sent, urls, outcome: askService(api, task)(input, () => undefined, new AbortController().signal) };
   }
 
-  test("gets a file in parts, with what is known about its notation and only the model's columns", async () => {
-    const table = readCsv("Name;A\nAda;1.234\nBo;NA\nCy;2,5\n", ["A"]);
-    const { sent, urls, outcome } = ask({ ...table, notation: { decimal_mark: "comma" } }, (rows) => answer(rows));
-    expect(await outcome).toMatchObject({ answers: { length: 3 }, notes: ["Gaps are filled"], version: "3" });
-    expect(sent).toEqual([[{ A: "1.234" }, { A: "NA" }], [{ A: "2,5" }]]);
-    expect([...urls]).toEqual(["/api/predictions?task=t&decimal_mark=comma&separator=semicolon"]);
+  test("gets a row as it was typed, with what is known about its notation", async () => {
+    const { sent, urls, outcome } = ask(typeRow("1.234", { decimal_mark: "comma" }), (rows) => answer(rows));
+    expect(await outcome).toMatchObject({ answers: { length: 1 }, notes: ["Gaps are filled"], version: "3" });
+    expect(sent).toEqual([[{ A: "1.234" }]]);
+    expect([...urls]).toEqual(["/api/predictions?task=t&decimal_mark=comma"]);
   });
 
   test("its notes on outliers are joined, with rows of the whole input", async () => {
@@ -231,15 +202,13 @@ describe("the service", () => {
     expect(sent.map(({ length }) => length)).toEqual([2, 1]);
   });
 
-  test("its refusal gets the file's line, and the column", async () => {
+  test("its refusal gets the column", async () => {
     const error = { code: "input_invalid", message: "instances, row 0: A is 'warm': expected a number" };
-    const reply = (rows: unknown[], count: number) =>
-      count > 1 ? Response.json({ error }, { status: 400 }) : answer(rows);
-    const { outcome } = ask(readCsv("A,B\n1,1\n\n2,1\nwarm,1\n", ["A"]), reply);
-    await expect(outcome).rejects.toEqual(refusal({ detail: "line 5: A is 'warm': expected a number", column: "A" }));
+    const { outcome } = ask(typeRow("warm"), () => Response.json({ error }, { status: 400 }));
+    await expect(outcome).rejects.toEqual(refusal({ detail: "A is 'warm': expected a number", column: "A" }));
   });
 
-  test("one file is never answered by two versions", async () => {
+  test("one input is never answered by two versions", async () => {
     const { outcome } = ask(Float32Array.of(1, 2, 3), (rows, count) => answer(rows, String(count)));
     await expect(outcome).rejects.toEqual(new Failure("version-changed"));
   });

@@ -1,25 +1,26 @@
-/** Logs and sound are cut as in Python, and a live recording needs constant memory. */
+/** Sensors' readings and sound are cut as in Python, and a live recording needs constant memory. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { Failure } from "../src/failures";
+import { chooseFormat } from "../src/predict/numbers";
 import type { ServedTask } from "../src/predict/responses";
 import { findStretches, MAX_LIVE_WINDOWS, Timeline } from "../src/predict/timeline";
-import { LogSettings } from "../src/recordings/log_cutter";
-import { readLog } from "../src/recordings/log_file";
-import { LiveRecording, MAX_WAITING_WINDOWS, type Part, type Window } from "../src/recordings/recording";
-import { cutSound, SoundCutter, type SoundSettings } from "../src/recordings/sound_cutter";
-import { decodeSound, writeWav } from "../src/recordings/sound_file";
-import { readCsv } from "../src/tables/csv";
+import { chooseClock, formatForecastTime, markGaps } from "../src/predict/times";
+import { LogCutter } from "../src/recordings/log_cutter";
+import { describeSamples, LogSettings } from "../src/recordings/log_settings";
+import { LiveRecording, MAX_WAITING_WINDOWS, Remarks, type Window } from "../src/recordings/recording";
+import { SoundCutter, type SoundSettings } from "../src/recordings/sound_cutter";
 import { cases, expectNear } from "./golden";
 
 type Expected = readonly (readonly [...times: unknown[], sum: number])[];
 type SoundCase = { settings: SoundSettings; rate: number; count: number; expected: Expected };
-type LogCase = { settings: unknown; rate: number | null; csv: string; expected: Expected | null; notes: string[] };
+type SensorCase = { settings: unknown; rows: [number, ...(number | null)[]][]; expected: Expected; notes: string[] };
 
 const TASK = { kind: "classification", takes: "audio", version: 3 } as ServedTask;
 const makeWindow = (start: number): Window => ({ start, end: start + 1, x: new Float32Array(1) });
 const makeAnswer = (share: number) => ({ labels: ["yes", "no"], values: [[share, 1 - share]], objects: [] });
-const listWindows = (parts: Iterable<Part>) => [...parts].flatMap(({ windows }) => windows);
+const STYLE = { task: TASK, format: chooseFormat([]) };
+const LOG = { channels: ["a"], rate: 1 / 3_600, length: 24, hop: 1, max_gap: 2, time_column: "time" };
 
 function expectWindows(windows: readonly Window[], expected: Expected): void {
   const times = windows.map(({ start, end, at, series }) =>
@@ -36,7 +37,7 @@ function expectWindows(windows: readonly Window[], expected: Expected): void {
 
 test("no stretch of equal answers spans two series", () => {
   const entries = ["a", "a", "b"].map((series, start) => ({ ...makeWindow(start), series, answer: makeAnswer(1) }));
-  expect(findStretches(TASK, entries).map((stretch) => stretch.entries.length)).toEqual([2, 1]);
+  expect(findStretches(STYLE, entries).map((stretch) => stretch.entries.length)).toEqual([2, 1]);
 });
 
 test.each(cases<SoundCase>("sounds"))(
@@ -45,7 +46,8 @@ test.each(cases<SoundCase>("sounds"))(
     const samples = new Float32Array(count).map(
       (_, at) => Math.cos((1.5 * at * at) / count) * Math.cos((2 * at) / count - 1.2),
     );
-    expectWindows(listWindows(cutSound(settings, samples, rate)), expected);
+    const whole = new SoundCutter(settings, rate);
+    expectWindows([...whole.feed(samples), ...whole.finish()], expected);
     const [cutter, windows] = [new SoundCutter(settings, rate), [] as Window[]];
     for (let at = 0; at * at < count; at++) {
       windows.push(...cutter.feed(samples.subarray(at * at, (at + 1) ** 2)));
@@ -54,55 +56,15 @@ test.each(cases<SoundCase>("sounds"))(
   },
 );
 
-test.each(cases<LogCase>("logs"))("a log: $name", ({ settings, rate, csv, expected, notes }) => {
-  const read = () => {
-    const log = readLog(LogSettings(settings, "input"), readCsv(csv, ["time", "ax", "gz"], [], { isLog: true }), rate);
-    return [listWindows(log.parts as Iterable<Part>), log.listNotes()] as const;
-  };
-  if (expected === null) {
-    expect(read).toThrow("input-invalid");
-    return;
-  }
-  const [windows, own] = read();
-  expectWindows(windows, expected);
-  expect(own.filter((note) => !note.startsWith("Columns that"))).toEqual(notes);
+test.each(cases<SensorCase>("sensors"))("a sensor: $name", ({ settings, rows, expected, notes }) => {
+  const remarks = new Remarks();
+  const cutter = new LogCutter(LogSettings(settings, "input"), remarks);
+  const windows = rows.flatMap(([time, ...values]) =>
+    cutter.feed({ time, values: values.map((one) => one ?? Number.NaN) }),
+  );
+  expectWindows([...windows, ...cutter.finish()], expected);
+  expect(remarks.list()).toEqual(notes);
 });
-
-test.each([
-  ["\0\0\0 ftypM4A ", "this is M4A or MP4"],
-  ["time,ax\n", "this is not a sound file"],
-  ["", "empty or cut off"],
-  [`fLaC${"\0".repeat(14)}\x0b\xb8\0\0\x10\0\0\0`, "at most 15 minutes at 48000 Hz"],
-  [String.fromCharCode(...writeWav(new Float32Array(1), 8_000).subarray(0, 22)), "empty or cut off"],
-])("sound file %# is refused before it is decoded", async (text, words) => {
-  const decoding = decodeSound(new Uint8Array(Buffer.from(text, "latin1")));
-  await expect(decoding).rejects.toMatchObject({ facts: { detail: expect.stringContaining(words) } });
-});
-
-const SECOND_OF_WAV = Buffer.from(writeWav(new Float32Array(8_000).fill(0.1), 8_000)).toString("latin1");
-const SECOND_OF_MP3 = "\xff\xe3\x18\xc0".padEnd(72, "\0").repeat(14);
-const makeOggPage = (flags: string, position: string) => `OggS\0${flags}${position}`.padEnd(50, "\0");
-const SECOND_OF_OGG = makeOggPage("\x02", "") + makeOggPage("\0", "\0\0\x09") + makeOggPage("\0", "\x80\xbb\x09");
-
-test.each([SECOND_OF_WAV, SECOND_OF_MP3, SECOND_OF_OGG])(
-  "sound file %# is refused if only a part is decoded",
-  async (second) => {
-    class OneSecond {
-      readonly length: number;
-      readonly numberOfChannels = 1;
-      constructor(_channels: number, _length: number, rate: number) {
-        this.length = rate;
-      }
-      decodeAudioData = () => this;
-      getChannelData = () => new Float32Array(this.length);
-    }
-    vi.stubGlobal("OfflineAudioContext", OneSecond);
-    onTestFinished(() => void vi.unstubAllGlobals());
-    const decode = (text: string) => decodeSound(new Uint8Array(Buffer.from(text, "latin1")));
-    await expect(decode(second + "TAG".padEnd(30_000, "x"))).resolves.toHaveProperty("samples");
-    expect(await findRefusal(() => decode(second + second))).toMatch(/decodes only (49|50) %/);
-  },
-);
 
 test("a slow model gets the newest windows, and then the sensor's failure", async () => {
   const live = new LiveRecording();
@@ -110,7 +72,7 @@ test("a slow model gets the newest windows, and then the sensor's failure", asyn
     live.add([makeWindow(start)]);
   }
   live.stop(new Failure("microphone-lost"));
-  const { windows } = (await live.parts.next()).value as Part;
+  const windows: Window[] = (await live.parts.next()).value;
   expect([windows.length, windows[0]?.start, windows[0]?.followsGap]).toEqual([MAX_WAITING_WINDOWS, 7, true]);
   expect(live.listNotes()).toEqual(["Windows that were skipped because the answers came too slowly: 7"]);
   await expect(live.parts.next()).rejects.toThrow("microphone-lost");
@@ -136,37 +98,58 @@ test("a stretch ends at another answer and at a gap, and equal probabilities are
     followsGap: at === 2,
     answer: makeAnswer(share),
   }));
-  const stretches = findStretches(TASK, entries).map(({ name, entries: { length } }) => `${length} ${name}`);
+  const stretches = findStretches(STYLE, entries).map(({ name, entries: { length } }) => `${length} ${name}`);
   expect(stretches).toEqual(["2 yes", "1 yes", "1 Silence", "1 no"]);
 });
 
-const readEnding = (end: string, isLog = true) =>
-  readCsv(`time,ax,gz\n0,1,2\n${end}`, ["time", "ax", "gz"], [], { isLog });
-const openLog = (end: string) =>
-  readLog(LogSettings(cases<LogCase>("logs")[0]?.settings, "input"), readEnding(end), null);
-const findRefusal = (read: () => unknown) =>
-  Promise.resolve()
-    .then(read)
-    .then(
-      () => "",
-      (error) => JSON.stringify(error),
-    );
+const [DAY, MONTH] = [86_400, 2_629_746];
 
-test.each(["1", "1,2", "1,2,-", "1,2,3e", '"1","2'])("a log's last line %s is left out with a note", (end) => {
-  expect(readEnding(end).lines).toEqual([2]);
-  expect(openLog(end).listNotes()).toEqual(["Skipped last lines that are cut off: line 3"]);
+test.each([
+  [MONTH, 72, "6 years"],
+  [MONTH, 1, "1 month"],
+  [MONTH, 18, "18 months"],
+  [3 * MONTH, 1, "3 months"],
+  [12 * MONTH, 10, "10 years"],
+  [7 * DAY, 52, "52 weeks"],
+  [DAY, 14, "14 days"],
+  [3_600, 168, "7 days"],
+  [900, 6, "90 minutes"],
+  [7, 1_000, "116.7 minutes"],
+  [0.02, 128, "2.56 s"],
+])("steps of %d s: %d of them are %s", (step, samples, words) => {
+  expect(describeSamples(LogSettings({ ...LOG, rate: 1 / step }, "input"), samples)).toBe(words);
 });
 
-test("no other line counts as cut off", () => {
-  expect(readEnding("1,2,3").lines).toEqual([2, 3]);
-  expect(() => readEnding("1,2", false)).toThrow("input-invalid");
-  expect(() => readEnding("1,2\n2,3,4")).toThrow("input-invalid");
+test.each([
+  [[46_766.61, 46_767.38, 46_768.4], "46,766.6 46,767.4 46,768.4"],
+  [[46_766.61, 46_766.64, 46_766.67], "46,766.61 46,766.64 46,766.67"],
+  [[540_123.44, 221_900.12], "540,123 221,900"],
+  [[0.123_456_78, 0.7], "0.12346 0.7"],
+  [[123_456_789, 0], "123,456,789 0"],
+])("the numbers %j show their change", (values, shown) => {
+  const format = chooseFormat(values.map((value) => ({ labels: ["y"], values: [[value]], objects: [] })));
+  expect(values.map((value) => format(value, 0)).join(" ")).toBe(shown);
 });
 
-test("huge times and values, and 24 bits in four bytes, are refused by name", async () => {
-  expect(await findRefusal(() => openLog("1e21,2,3"))).toContain("line 3: time is '1e21': expected at most 1e+20");
-  expect(await findRefusal(() => openLog("1,-1e19,3"))).toContain("ax is '-1e19': expected at most 1e+18");
-  const file = Uint8Array.from(writeWav(new Float32Array(8), 16_000));
-  [file[20], file[34]] = [1, 24];
-  expect(await findRefusal(() => decodeSound(file))).toContain("S24_LE");
+test.each([
+  [1_735_689_600, 1, "2025-01-01 00:00 UTC"],
+  [1_735_689_600_000, 1e3, "2025-01-01 00:00 UTC"],
+  [1_735_689_600e9, 1e9, "2025-01-01 00:00 UTC"],
+  [1_735_689_600, 1e3, "1735689600"], // a device that has run for 20 days
+  [500, 1, "500"],
+])("the time %d of a clock with %d steps in a second is %s", (start, perSecond, shown) => {
+  const clock = chooseClock({ takes: "logs", input: LOG }, { start, end: start + 23 * 3_600 * perSecond });
+  expect(formatForecastTime(clock(start))).toBe(shown);
+});
+
+test.each([
+  (seconds: number) => 1000 * seconds,
+  (seconds: number) => `2026-03-29T02:00:${seconds}.000`,
+  (seconds: number) => `2026-03-29T02:00:${seconds}.000+01:00`,
+  (seconds: number) => `02:00:${seconds}.000`,
+  (seconds: number) => `07:${seconds}.000`,
+])("a file's windows are marked after a gap and after a restart %#", (spell) => {
+  const [before, ...spans] = [10, 12, 14, 19, 21, 11].map((at) => ({ start: spell(at), end: spell(at + 2) }));
+  const marked = markGaps({ takes: "logs", input: { ...LOG, length: 20, hop: 20 } }, spans, before);
+  expect(marked.map(({ followsGap }) => followsGap)).toEqual([false, false, true, false, true]);
 });

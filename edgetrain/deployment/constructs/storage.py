@@ -164,6 +164,8 @@ class StorageResources(Construct):
                     ],
                 ),
                 build_temporary_rule(keys.UPLOADS_PREFIX, ABANDONED_UPLOAD, "AbandonedParts"),
+                # WatchFleet deletes these much earlier, unless it is switched off.
+                build_temporary_rule(keys.PREDICTIONS_PREFIX, ABANDONED_UPLOAD, "AbandonedFiles"),
             ),
         )
         bucket.add_cors_rule(**UPLOAD_CORS_RULE)

@@ -2,7 +2,7 @@
 
 In CSV, a quoted cell may have line ends. So one stray quote, as in `"5 inch`, makes the module `csv` join the following
 lines into one cell, without an error. `split_rows` keeps the raw lines of each row, and returns a row that may hide
-others as `JoinedCells`, which `reading.py` notes or refuses. web/src/tables/quotes.ts has the same rules.
+others as `JoinedCells`, which `reading.py` notes or refuses.
 
 `sheets.py` calls `split_rows` for files, and a device's `records.py` for text that is still being written. A *line* is
 a physical line of the text, and a *row* is one record of the table, which quotes may spread over several lines.

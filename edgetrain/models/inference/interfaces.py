@@ -163,10 +163,23 @@ def _describe_column(entry: Mapping[str, Any]) -> InputColumn:
 
 
 def _make_example_value(entry: Mapping[str, Any]) -> str | float | None:
-    """Return a valid value of a column. It is not the column's mean, which is a statistic of the training data."""
+    """Return a typical value of a column: its rounded mean, if the version's `task.json` states one.
+
+    Callers who may not download the version see it, too. So a number is rounded as coarsely as the usual values in a
+    note on outliers, and a date to its month.
+    """
+    mean = entry.get("mean")
     if entry["kind"] == "category":
         return next(iter(entry["values"]), None)
-    return {"date": "2024-01-31 12:00", "text": "A few words"}.get(entry["kind"], 0)
+    if entry["kind"] == "text":
+        return "A few words"
+    if entry["kind"] == "date":
+        # The mean of dates is in years since 2000, and 0 if it is not known.
+        year, month = divmod(math.floor(12 * mean), 12) if mean else (24, 0)
+        return f"{2000 + year:04}-{month + 1:02}-15 12:00"
+    digits = -math.floor(math.log10(2 * abs(entry.get("deviation") or 1)))
+    typical: float = round(mean or 0, digits)
+    return typical if digits > 0 and typical else int(typical)
 
 
 def _count_answers_per_reply(

@@ -48,6 +48,8 @@ JSON: Final = "application/json"
 #: NumPy's `.npy` format, in which the Python API sends examples that are already encoded to an endpoint.
 NPY: Final = "application/x-npy"
 INSTANCES: Final = "instances"
+#: Files up to this size together are checked before the first answer. Longer ones are streamed.
+MAX_WHOLE_BYTES: Final = 2**20
 
 
 def read_body(

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from os import PathLike
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 
@@ -50,11 +50,8 @@ from edgetrain.inputs.refusals import (
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
-from edgetrain.models.inference.reading import parse_instances, read_input_file, takes_option
+from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, parse_instances, read_input_file, takes_option
 from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
-
-#: Files up to this size together are checked before the first answer. Longer ones are streamed.
-MAX_WHOLE_BYTES: Final = 2**20
 
 
 @dataclass(frozen=True)

@@ -51,6 +51,7 @@ PATH_PARAMETERS: Final[dict[str, Json]] = {
     "device": {"schema": TASK, "description": "The device's id", "example": "0" * 32},
     "fleet": {"schema": TASK, "description": "The fleet's name", "example": "pumps"},
     "site": {"schema": TASK, "description": "The site's name", "example": "north"},
+    "file": {"schema": TASK, "description": "A new id that the sender chooses", "example": "0" * 32},
     "id": {"schema": TASK, "example": samples.CORRECTION_ID},
 }
 ROUND_ID: Final[Json] = {"description": "The ticket's `round_id`", "schema": {"type": "string"}}
@@ -154,12 +155,13 @@ def _sign_in(url: str) -> Json:
 def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
     """Describe one route. `schemas` has the JSON schema of each type of body."""
     security = _security(route)
-    errors = ("parameter_invalid", *(("body_invalid",) if route.body else ()), *route.errors)
+    errors = ("parameter_invalid", *(("body_invalid",) if route.body or route.files else ()), *route.errors)
     files = {kind: {"schema": {"type": "string", "contentMediaType": kind}} for kind in route.files}
+    content = (_content(route, schemas) if route.body else {}) | files
     optional = {
         "description": route.about,
         "parameters": _parameters(route),
-        "requestBody": route.body and {"required": True, "content": _content(route, schemas) | files},
+        "requestBody": content and {"required": True, "content": content},
     }
     replies = {str(status): _response(reply, schemas) for status, reply in route.replies.items()}
     return {

@@ -91,6 +91,10 @@ CODES: Final[dict[str, Meaning]] = {
     "sent_picture_not_found": Meaning(
         NOT_FOUND, "There is no stored image with this id, or it has expired: send the file."
     ),
+    "prediction_file_not_found": Meaning(
+        NOT_FOUND, "The caller has sent no whole file with this id, or it was deleted."
+    ),
+    "version_changed": Meaning(CONFLICT, "Another version went live while the file was being answered."),
     "feedback_not_found": Meaning(NOT_FOUND, "The task has no feedback with this id."),
     "run_not_found": Meaning(NOT_FOUND, "There is no run with this id."),
     "not_an_admin": Meaning(FORBIDDEN, "The caller is not an administrator (`edgetrain users admin NAME`)."),
@@ -133,7 +137,9 @@ CODES: Final[dict[str, Meaning]] = {
     "update_late": Meaning(CONFLICT, "The round has enough updates, is past its deadline, or has ended."),
     **{code_of_update(error.__name__): Meaning(BAD_REQUEST, error.__doc__ or "") for error in UPDATES},
     "update_too_large": Meaning(TOO_LARGE, "The update is larger than possible for this model."),
-    "input_too_large": Meaning(TOO_LARGE, "The body has more than 4 MB, too many instances, or too large an image."),
+    "input_too_large": Meaning(
+        TOO_LARGE, "The body has more than 4 MB, too many instances, or too large an image; or a file is too large."
+    ),
     "picture_too_large": Meaning(TOO_LARGE, "The image is larger than 4.5 MB."),
     "picture_dimensions": Meaning(TOO_LARGE, "The image has more than 4096 pixels on a side."),
     "picture_type": Meaning(

@@ -6,6 +6,7 @@ from typing import Any
 from edgetrain.common.telemetry import Measures
 from edgetrain.deployment.handlers.stores import Stores
 from edgetrain.deployment.handlers.tick_entry import serve_tick
+from edgetrain.server.operations.expired_files import delete_expired_files
 from edgetrain.server.operations.expired_images import delete_expired_images
 from edgetrain.server.operations.watch_fleet import watch_fleet
 
@@ -14,6 +15,7 @@ measures = Measures()
 devices = stores.devices
 models = stores.models
 data = stores.data
+runs = stores.runs
 
 
 def tick(event: dict[str, Any], now: datetime) -> None:
@@ -21,6 +23,7 @@ def tick(event: dict[str, Any], now: datetime) -> None:
         watch_fleet(devices, models, measures, now)
     finally:
         delete_expired_images(data, event, now)
+        delete_expired_files(runs, event, now)
 
 
 handler = serve_tick(tick, measures)

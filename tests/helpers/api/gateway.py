@@ -28,6 +28,7 @@ from edgetrain.server.api.models.get_latest_model import get_latest_model
 from edgetrain.server.api.models.list_model_versions import list_model_versions
 from edgetrain.server.api.openapi import document, get_openapi
 from edgetrain.server.api.predictions.make_predictions import make_predictions
+from edgetrain.server.api.predictions.prediction_files import delete_prediction_file, get_file_answers, send_file_piece
 from edgetrain.server.api.predictions.served_tasks import get_served_task, list_served_tasks
 from edgetrain.server.api.runs.get_run import get_run
 from edgetrain.server.api.runs.launch_run import launch_run
@@ -35,7 +36,9 @@ from edgetrain.server.api.runs.list_runs import list_runs
 from edgetrain.server.api.runs.status import Runs
 from edgetrain.server.api.runs.stop_run import stop_run
 from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.state.central.prediction_files import PredictionFile
 from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.version_access import is_open
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext, FakeEndpoints, FakeImages, FakeVersions
 from tests.helpers.fakes.devices import MemoryTable
@@ -124,6 +127,8 @@ class Api:
     feedback: FakeFeedback = field(default_factory=FakeFeedback)
     federation: Federation = field(default_factory=memory_federation)
     measures: Measures = field(default_factory=Measures)
+    #: The files for which AnswerFile was invoked.
+    started: list[PredictionFile] = field(default_factory=list)
     seconds: float = 30
     #: Seconds since 1970, for routes about runs.
     clock: float = 2000.0
@@ -139,13 +144,17 @@ class Api:
     def routes(self) -> dict[str, Route]:
         deadline = Deadline(self.seconds)
         of = self.federation
+        is_open_here = partial(is_open, get_model=self.versions.get, get_run=of.runs.get)
         return {
             "POST /detections": partial(
                 deadline.call, partial(detect_objects, self.images, self.endpoints, self.measures)
             ),
             "POST /predictions": partial(deadline.call, partial(make_predictions, self.endpoints)),
             "GET /predictions": partial(list_served_tasks, self.catalogue, FIRST_VERSIONS),
-            "GET /predictions/{task}": partial(get_served_task, self.catalogue, FIRST_VERSIONS),
+            "GET /predictions/{task}": partial(get_served_task, self.catalogue, FIRST_VERSIONS, is_open_here),
+            "POST /prediction-files/{file}": partial(send_file_piece, of.runs, self.started.append, lambda: self.clock),
+            "GET /prediction-files/{file}": partial(get_file_answers, of.runs, lambda: self.clock),
+            "POST /prediction-files/{file}/delete": partial(delete_prediction_file, of.runs),
             "POST /feedback": partial(send_feedback, self.feedback.store, self.catalogue, lambda: NOW),
             "GET /feedback/{task}": partial(list_feedback, self.feedback.store),
             "GET /feedback/{task}/{id}": partial(get_feedback, self.feedback.store, lambda: NOW),

@@ -55,11 +55,11 @@ class PredictPage:
         with self.page.expect_download() as download:
             self.page.get_by_role("button", name="Save as CSV").click()
         text = download.value.path().read_text(encoding="utf-8-sig")
-        return [*csv.reader(io.StringIO(text), delimiter=";" if ";" in text.partition("\n")[0] else ",")]
+        return [*csv.reader(io.StringIO(text))]
 
     def numbers(self, labels: int) -> list[list[float]]:
         """Return the probabilities or predicted numbers of each row or step."""
-        return [[float(cell.replace(",", ".")) for cell in row[-labels:]] for row in self.saved()[1:]]
+        return [[float(cell) for cell in row[-labels:]] for row in self.saved()[1:]]
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +98,8 @@ def serving(site, tasks):
 @pytest.fixture
 def phone(site, see, served):
     """Return a function that opens a task. `sent` has the requests that are not a GET."""
-    tab = see(**SCREENS["phone"]).page
+    tested = see(**SCREENS["phone"])
+    tab = tested.page
     sent = []
     tab.context.on("request", lambda request: request.method == "GET" or sent.append(request.url))
 
@@ -106,7 +107,13 @@ def phone(site, see, served):
         return PredictPage(tab, site.url, task)
 
     go.sent = sent
+    go.tested = tested
     return go
+
+
+def list_stored_files(site):
+    """Return the keys that files for predictions have left in the cloud, also those that could be recovered."""
+    return [one.key for one in site.api.cloud.federation.runs.versions(keys.PREDICTIONS_PREFIX)]
 
 
 def look_at(page, name):

@@ -45,6 +45,7 @@ FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 #: Route -> whether it reads images, and its variables in addition to its name and log level.
 ROUTES = {
     "MakePredictions": (False, {"ENDPOINTS": SERVED, "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}),
+    "PredictionFiles": (False, {"RUNS_BUCKET": "${RunsBucket}", "ANSWER_FILE": "${AnswerFileFunction.Arn}"}),
     "DetectObjects": (
         True,
         {
@@ -65,6 +66,7 @@ ROUTES = {
         False,
         {
             "MODELS_BUCKET": "${ModelsBucket}",
+            "RUNS_BUCKET": "${RunsBucket}",
             "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
             "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
         },

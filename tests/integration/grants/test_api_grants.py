@@ -4,6 +4,7 @@
 """
 
 import time
+import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -53,6 +54,8 @@ from tests.helpers.fakes.schedules import store_schedule
 from tests.helpers.reports.trainings import stored_training
 
 SAMPLE: Final = 6
+#: After this time, a function that could not even store its failure counts as refused.
+FILE_SECONDS: Final = 90
 TASK: Final = "objects"
 BOX: Final = (3, 0.125, 0.25, 0.5, 0.75)
 #: A failing authorizer is detected by the route that calls it; this is the first one for a device.
@@ -130,10 +133,26 @@ class Callers:
         self._ask("GetLabels", "GET", f"/labels/{TASK}")
         as_admin = {**self.reviewer, "Content-Type": "image/jpeg"}
         self._ask("MakePredictions", "POST", f"/predictions?task={TASK}", data=make_image(number), headers=as_admin)
+        self._ask("GetLabels", "GET", f"/predictions/{TASK}", headers=self.reviewer)
+        self._ask_about_a_file(number)
         self._ask("GetLatestModel", "GET", f"/models/{TASK}/latest")
         self._ask("ListModelVersions", "GET", f"/models/{TASK}/versions")
         for file in self._ask("DownloadModel", "GET", f"/models/{TASK}/1/download").json()["files"]:
             self._fetch("DownloadModel", file["url"])
+
+    def _ask_about_a_file(self, number: int) -> None:
+        image = make_image(number)
+        path = f"/prediction-files/{uuid.uuid4()}"
+        how = {"headers": {**self.reviewer, "Content-Type": "application/octet-stream"}}
+        if self.api.request("GET", path, **how).status_code != 404:
+            raise Refused("PredictionFiles")
+        self._ask("PredictionFiles", "POST", f"{path}?task={TASK}&name=a.jpg&size={len(image)}", data=image, **how)
+        deadline = time.monotonic() + FILE_SECONDS
+        while (status := self.api.request("GET", path, **how).status_code) == 202 and time.monotonic() < deadline:
+            time.sleep(0.2)
+        if status != 200:
+            raise Refused("AnswerFile")
+        self._ask("PredictionFiles", "POST", f"{path}/delete", **how)
 
     def _ask_about_models(self) -> None:
         """An operator rolls out a version that is not signed yet, and starts a promotion,
@@ -169,8 +188,9 @@ class Callers:
         data = self.api.cloud.federation.data
         data.put(image := keys.incoming_image("expired", "jpg"), b"image")
         data.client.delete_object(Bucket=data.bucket, Key=image)
+        self.api.cloud.federation.runs.put_once(keys.prediction_file("gone", "left") + "begun", b"")
         try:
-            invoke_tick(self.api.cloud.connection, "WatchFleet", {"delete_images": "now"})
+            invoke_tick(self.api.cloud.connection, "WatchFleet", {"delete_images": "now", "delete_files": "now"})
         except TransientError as error:
             raise Refused("WatchFleet") from error
         assert [one for one in data.versions(image) if one.size] == []
@@ -417,7 +437,13 @@ def of_the_api(statement: Statement) -> bool:
     # Only two finished evaluations give a comparison to store (tests/e2e/test_fleet_loop.py).
     is_used &= not ("PlanRun" in statement.role and statement.actions == ("s3:PutObject",))
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
-    is_used &= not ("DownloadModel" in statement.role and "run.json" in statement.text)
+    is_used &= not (function_of(statement) in ("DownloadModel", "GetLabels") and "run.json" in statement.text)
+    # Only a file that its sender deletes during the work has a missing object (tests/e2e/test_predict_files.py).
+    is_used &= not (
+        function_of(statement) == "AnswerFile"
+        and keys.PREDICTIONS_PREFIX in statement.text
+        and statement.actions == ("s3:ListBucket",)
+    )
     # A device's image is read only if a request has stored it, and has failed before storing its row.
     is_used &= not (
         "AddDeviceFeedback" in statement.role

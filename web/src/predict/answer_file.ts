@@ -1,21 +1,37 @@
-/** The CSV file of some answers: each row of the input, followed by its answer. */
+/** The CSV file of some answers: the place of each in the input, followed by the answer. */
 
 import { type Answer, chosen, type Task } from "../prediction/answers";
 import { splitHeads } from "../prediction/heads";
-import { writeCsv } from "../tables/csv";
+import type { Span } from "../recordings/recording";
+import { writeCsv } from "./csv";
 
 type Cell = string | number;
 
-/** What precedes the answers: a table's own cells, or the times of windows. */
+/** What precedes the answers: a typed row's cells, the lines of a file, or the times of windows. */
 export interface Leading {
   readonly names: readonly string[];
   readonly rows: readonly (readonly Cell[])[];
-  readonly separator: string;
 }
 
-/** Without a table, the rows are numbered from 0. Each step of an answer has its own row. */
-export function answerFile(task: Task, table: Leading | null, answers: readonly Answer[]): string {
-  return writeCsv((task.heads ? listHeadRows : rowsOf)(task, table, answers), table?.separator ?? ",");
+/**
+ * Without a table, the rows are numbered from 0. Each step of an answer has its own row.
+ * Text that `isContinued` follows earlier text, and so has no header.
+ */
+export function writeAnswers(
+  task: Task,
+  table: Leading | null,
+  answers: readonly Answer[],
+  { isContinued = false } = {},
+): string {
+  const [header = [], ...rows] = (task.heads ? listHeadRows : rowsOf)(task, table, answers);
+  // Without the byte order mark, Excel does not read UTF-8.
+  return (isContinued ? "" : `\ufeff${writeCsv([header])}`) + writeCsv(rows);
+}
+
+/** Return the columns that say where each window is. */
+export function listTimes(spans: readonly Span[]): Leading {
+  const names = (["series", "start", "end", "at"] as const).filter((name) => spans[0]?.[name] !== undefined);
+  return { names, rows: spans.map((span) => names.map((name) => span[name] ?? "")) };
 }
 
 /** A model with several heads has one row for each answer, with the columns of all heads and steps. */
@@ -24,7 +40,7 @@ function* listHeadRows(task: Task, table: Leading | null, answers: readonly Answ
     const titles: Cell[] = [];
     const cells: Cell[] = [];
     for (const head of splitHeads(task, answer)) {
-      const [names = [], ...steps] = rowsOf(head.task, { names: [], rows: [[]], separator: "" }, [head.answer]);
+      const [names = [], ...steps] = rowsOf(head.task, { names: [], rows: [[]] }, [head.answer]);
       for (const step of steps) {
         titles.push(...names.map((name) => `${head.name}: ${name}`));
         cells.push(...step);

@@ -6,14 +6,15 @@ import { colourOf } from "../page/stage";
 import { counted, percent, whereabouts } from "../page/words";
 import { type Answer, chosen, findConfidence, isSilence, listClasses, type Task } from "../prediction/answers";
 import { splitHeads } from "../prediction/heads";
+import { chooseFormat, type Format } from "./numbers";
 
 /** Bars that are shown before the user asks for more, and rows of a file. */
-const SHOWN = 10;
+export const SHOWN = 10;
 /** Stretches of steps that are listed. */
 const STRETCHES = 30;
 
-/** Return an answer in a few words. */
-export function summary(task: Task, answer: Answer): string {
+/** Return an answer in a few words. Answers that are shown together share a `format`. */
+export function summary(task: Task, answer: Answer, format = chooseFormat([answer])): string {
   if (task.heads) {
     return splitHeads(task, answer)
       .map((head) => (head.task.kind === "regression" ? "" : `${head.name}: `) + summary(head.task, head.answer))
@@ -25,16 +26,24 @@ export function summary(task: Task, answer: Answer): string {
   const names =
     task.kind === "detection" ? answer.objects.map(({ label }) => answer.labels[label]) : chosen(task, answer);
   if (task.kind === "regression") {
-    return answer.labels.map((label, at) => `${label}: ${describeNumber(answer, at)}`).join(", ");
+    return answer.labels.map((label, at) => `${label}: ${describeNumber(answer, at, format)}`).join(", ");
   }
   return [...new Set(names)].join(", ") || (task.kind === "detection" ? "No objects" : "None of the labels");
 }
 
 /** Return one of the predicted numbers, or its range if each step has its own. */
-function describeNumber({ values }: Answer, at: number): string {
+function describeNumber({ values }: Answer, at: number, format: Format): string {
   const own = values.map((step) => step[at] ?? 0);
-  const lowest = formatNumber(own.reduce((one, other) => Math.min(one, other), own[0] ?? 0));
-  return own.length > 1 ? `${lowest} to ${formatNumber(own.reduce((one, other) => Math.max(one, other)))}` : lowest;
+  const lowest = format(
+    own.reduce((one, other) => Math.min(one, other), own[0] ?? 0),
+    at,
+  );
+  return own.length > 1
+    ? `${lowest} to ${format(
+        own.reduce((one, other) => Math.max(one, other)),
+        at,
+      )}`
+    : lowest;
 }
 
 export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
@@ -47,8 +56,9 @@ export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
   const { labels, objects, values } = answer;
   const [first = []] = values;
   if (task.kind === "regression") {
+    const format = chooseFormat([answer]);
     const extent = values.length > 1 ? `in ${counted(values.length, "step")}` : "";
-    return [figures(labels.map((label, at) => [label, describeNumber(answer, at), extent]))];
+    return [figures(labels.map((label, at) => [label, describeNumber(answer, at, format), extent]))];
   }
   const verdict = make("p", { className: "verdict" }, summary(task, answer));
   if (task.kind === "detection") {
@@ -81,18 +91,24 @@ function explainThreshold(task: Task, answer: Answer): Child {
   return isLessLikely && hint("This is not the most likely class: it wins because its threshold is lower.");
 }
 
-/** `lines` are the rows' lines in their file. */
-export function manyAnswers(task: Task, answers: readonly Answer[], lines: readonly number[] | null): readonly Child[] {
+/** Show the first of `count` answers. `lines` are the rows' lines in their file. */
+export function manyAnswers(
+  task: Task,
+  answers: readonly Answer[],
+  count: number,
+  lines: readonly number[] | null,
+): readonly Child[] {
+  const format = chooseFormat(answers);
   const sure = task.kind === "classification" && task.steps.length === 0;
   const rows = answers
     .slice(0, SHOWN)
     .map((answer, at) => [
       String(lines?.[at] ?? at),
-      summary(task, answer),
+      summary(task, answer, format),
       sure && percent(findConfidence(task, answer)),
     ]);
   const table = makeTable([lines ? "Line" : "Row", "Answer", sure && "Probability"], rows);
-  return [table, answers.length > SHOWN && hint(`The saved file has all ${counted(answers.length, "answer")}.`)];
+  return [table, count > SHOWN && hint(`The saved file has all ${counted(count, "answer")}.`)];
 }
 
 /** Create the table of some answers. A row's first cell names it, and cells that are false are left out. */
@@ -110,13 +126,6 @@ export function makeTable(head: readonly Child[], rows: readonly (readonly Child
 export function showNotes(notes: readonly string[]): Child {
   const items = notes.map((note) => make("li", { className: "warning" }, `${note}.`));
   return notes.length > 0 && make("ul", { ariaLabel: "Notes" }, ...items);
-}
-
-export function formatNumber(value: number): string {
-  return value.toLocaleString(
-    "en-GB",
-    Math.abs(value) < 1e5 ? { maximumSignificantDigits: 5 } : { maximumFractionDigits: 0 },
-  );
 }
 
 export function bar(name: string, share: number, colour = ""): HTMLElement {

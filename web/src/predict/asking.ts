@@ -2,10 +2,10 @@
 
 import type { Answer } from "../prediction/answers";
 import type { Outliers } from "../prediction/outliers";
-import type { Table } from "../tables/table";
+import type { TypedRow } from "../tables/typed_row";
 
-/** Rows, an image, or examples one after the other. */
-export type Input = Table | Blob | Float32Array;
+/** A row, an image, or examples one after the other. */
+export type Input = TypedRow | Blob | Float32Array;
 
 export interface Outcome {
   readonly answers: readonly Answer[];

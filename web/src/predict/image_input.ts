@@ -24,8 +24,7 @@ async function readFile(file: File): Promise<PreparedImage> {
   return { blob, name: image.name, width: size.width, height: size.height, scaledFrom: null };
 }
 
-/** `cleared` is called when the image is no longer shown. */
-export function imageInput(screen: Screen, give: Give, cleared: () => void): { element: HTMLElement; stage: Stage } {
+export function imageInput(screen: Screen, give: Give): { element: HTMLElement; stage: Stage } {
   const frame = make(
     "div",
     { className: "frame" },
@@ -54,7 +53,7 @@ export function imageInput(screen: Screen, give: Give, cleared: () => void): { e
     camera.stop();
     stage.showNothing();
     showButtons();
-    cleared();
+    give(null);
     if (failure !== undefined) {
       problem.show(failure);
     }

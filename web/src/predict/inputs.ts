@@ -1,21 +1,21 @@
-/** The fields for a model's input: a form and a CSV file for rows, text and a file for arrays. */
+/** The fields for a model's input: a form and a file for rows, text and a file for arrays. */
 
-import { card, field, hint, menu, newId } from "../console/parts";
-import { Failure, inputFailure, messageFor } from "../failures";
+import { card, code, field, hint, menu, newId } from "../console/parts";
+import { type Failure, messageFor } from "../failures";
 import { pixelsOfFile } from "../image";
-import { FILE_BYTES } from "../limits";
+import { PREDICTION_FILE_BYTES } from "../limits";
 import { type Child, make } from "../page/elements";
-import { examplesOfJson, examplesOfNpy, isNpy, wanted } from "../prediction/arrays";
+import { examplesOfJson, wanted } from "../prediction/arrays";
 import { drawCharacter } from "../prediction/characters";
-import type { LiveRecording, Recording } from "../recordings/recording";
-import { decoded, readCsv } from "../tables/csv";
-import type { Notation } from "../tables/table";
+import type { LiveRecording } from "../recordings/recording";
 import { listed } from "../tables/text";
+import type { Notation } from "../tables/typed_row";
 import type { Input } from "./asking";
+import type { ChosenFile } from "./file_service";
 import type { InputColumn, ServedTask } from "./responses";
 import { sampleArray } from "./samples";
 
-export const CSV_FILES = ".csv,.tsv,.txt,text/csv";
+export const TABLE_FILES = ".csv,.tsv,.txt,.xlsx,.xls,.ods,text/csv";
 
 /** An input that the user has given. It is read when it is needed, and again for each further answer. */
 export interface Given {
@@ -23,13 +23,16 @@ export interface Given {
   readonly file: string | null;
   /** The running sensor that it comes from. Such input is read only once. */
   readonly live?: LiveRecording;
+  /** Whether only the service can read it. */
+  readonly needsService?: boolean;
   /** Throws `Failure`. */
-  readonly read: () => Promise<Input | Recording>;
+  readonly read: () => Promise<Input | LiveRecording | ChosenFile>;
   /** Show why the input was refused, at its field. */
   readonly refused: (failure: Failure) => void;
 }
 
-export type Give = (given: Given) => void;
+/** Answer this input; with null, clear the answer. */
+export type Give = (given: Given | null) => void;
 
 /** The place below a control for the reason why its input was refused. */
 export class Problem {
@@ -74,35 +77,36 @@ export function chooser(text: string, accept: string, chosen: (file: File) => vo
 }
 
 /** `again` is called when the last input has to be read in another way. */
-export function rowsInput({ columns, example }: ServedTask, give: Give, again: () => void): HTMLElement {
+export function rowsInput(task: ServedTask, giveAny: Give, again: () => void): HTMLElement {
+  const [give, edited] = watchEdits(giveAny);
+  const { columns, example } = task;
   const names = columns.map(({ name }) => name);
-  const words = columns.flatMap(({ values }) => values ?? []);
   const fields = columns.map(columnField);
   const [choices, notation] = notationFields(columns, again);
-  const [choose, ofFile] = fileChooser("Choose a CSV file", CSV_FILES, give, (bytes) => ({
-    ...readCsv(decoded(bytes, [...names, ...words]), names, words),
-    notation: notation(),
-  }));
+  const [choose, ofFile] = fileChooser("Choose a file", TABLE_FILES, give, notation);
   const submit = predictButton();
   const ofForm = new Problem(submit);
   const submitted = () => {
-    const table = { names, rows: [fields.map(({ input }) => input.value)], lines: null, separator: "," };
+    const cells = new Map(fields.map(({ name, input }) => [name, input.value]));
     const refused = (failure: Failure) =>
-      (fields[names.indexOf(failure.facts.column ?? "")]?.problem ?? ofForm).show(failure);
-    give({ file: null, read: async () => ({ ...table, notation: notation() }), refused });
+      (fields.find(({ name }) => name === failure.facts.column)?.problem ?? ofForm).show(failure);
+    give({ file: null, read: async () => ({ cells, notation: notation() }), refused });
   };
-  const sample = sampleButton(() => {
-    for (const [at, { input }] of fields.entries()) {
-      input.value = String(example?.[names[at] ?? ""] ?? "");
+  const sample = sampleButton(edited, () => {
+    for (const [at, { name, input }] of fields.entries()) {
+      const text = String(example?.[name] ?? "");
+      input.value = columns[at]?.decimal === "," ? text.replace(".", ",") : text;
     }
   });
+  const form = make("div", { className: "fields" }, ...fields.map(({ element }) => element));
+  form.addEventListener("input", edited);
   return inputCard(
     submitted,
-    make("div", { className: "fields" }, ...fields.map(({ element }) => element)),
+    form,
     make("div", { className: "actions" }, submit, sample, choose),
     ofForm.element,
     ofFile.element,
-    hint(`The first line of a file names its columns: ${listed(names)}.`),
+    ...describeFiles(task, `A CSV file or a workbook, with the columns ${listed(names)}.`),
     choices,
   );
 }
@@ -120,14 +124,15 @@ export function notationFields(
     "div",
     { className: "fields" },
     has("number") && field("Decimal mark", mark),
-    has("date") && field("Order of dates", order),
+    has("date") && forFiles(field("Order of dates", order)),
   );
   element.addEventListener("change", changed);
   const chosen = () => Object.entries({ decimal_mark: mark.value, date_order: order.value });
   return [element, () => Object.fromEntries(chosen().filter(([, value]) => value !== ""))];
 }
 
-export function arraysInput(task: ServedTask, give: Give): HTMLElement {
+export function arraysInput(task: ServedTask, giveAny: Give): HTMLElement {
+  const [give, edited] = watchEdits(giveAny);
   const text = make("textarea", { rows: 5, spellcheck: false, placeholder: "[0.5, 1, ...]" });
   const range = task.x_range === null ? "" : ` from ${task.x_range.join(" to ")}`;
   const element = field(
@@ -137,17 +142,13 @@ export function arraysInput(task: ServedTask, give: Give): HTMLElement {
   );
   const problem = new Problem(text);
   element.append(problem.element);
-  const [choose, ofFile] = fileChooser("Choose a .npy or JSON file", ".npy,.json", give, (bytes) => {
-    if (bytes[0] === 0x50 && bytes[1] === 0x4b) {
-      throw inputFailure("this is an archive, such as a .npz file: expected one array in a .npy file");
-    }
-    return isNpy(bytes) ? examplesOfNpy(task, bytes) : examplesOfJson(task, decoded(bytes));
-  });
+  text.addEventListener("input", edited);
+  const [choose, ofFile] = fileChooser("Choose a NumPy or JSON file", ".npy,.npz,.json,.jsonl", give);
   const submitted = () => {
     const typed = text.value;
     give({ file: null, read: async () => examplesOfJson(task, typed), refused: problem.show });
   };
-  const sample = sampleButton(() => {
+  const sample = sampleButton(edited, () => {
     text.value = JSON.stringify(sampleArray(task));
   });
   const { ink } = task;
@@ -162,12 +163,25 @@ export function arraysInput(task: ServedTask, give: Give): HTMLElement {
     give({ file: file.name, read, refused: ofImage.show });
   });
   const actions = make("div", { className: "actions" }, predictButton(), sample, ink !== null && chooseImage, choose);
-  return inputCard(submitted, element, actions, ofFile.element, ofImage.element);
+  return inputCard(submitted, element, actions, ofFile.element, ofImage.element, ...describeFiles(task, ""));
 }
 
-function sampleButton(fillIn: () => void): HTMLElement {
+/** Return `give` for a form, and the function to call after each edit, which clears the answer to the earlier text. */
+function watchEdits(give: Give): readonly [Give, () => void] {
+  let isOfForm = false;
+  const watched: Give = (given) => {
+    isOfForm = given !== null && !given.needsService;
+    give(given);
+  };
+  return [watched, () => isOfForm && watched(null)];
+}
+
+function sampleButton(edited: () => void, fillIn: () => void): HTMLElement {
   const button = make("button", { type: "button" }, "Fill in a sample");
-  button.addEventListener("click", fillIn);
+  button.addEventListener("click", () => {
+    fillIn();
+    edited();
+  });
   return button;
 }
 
@@ -188,22 +202,40 @@ function predictButton(): HTMLElement {
   return make("button", { type: "submit", className: "primary" }, "Predict");
 }
 
+/** Create the button for a file that the service reads. `options` returns what the user says about it. */
 export function fileChooser(
   text: string,
   accept: string,
   give: Give,
-  parse: (bytes: Uint8Array<ArrayBuffer>) => Input | Recording | Promise<Recording>,
-) {
-  const read = async (file: File) => {
-    if (file.size > FILE_BYTES) {
-      throw new Failure("file-too-large", { detail: `${Math.round(file.size / 1e6)} MB` });
-    }
-    return parse(new Uint8Array(await file.arrayBuffer()));
-  };
-  const made: readonly [HTMLElement, Problem] = chooser(text, accept, (file) =>
-    give({ file: file.name, read: () => read(file), refused: made[1].show }),
+  options: () => ChosenFile["options"] = () => ({}),
+): readonly [HTMLElement, Problem] {
+  const [button, problem] = chooser(text, accept, (file) =>
+    give({
+      file: file.name,
+      needsService: true,
+      read: async () => ({ file, options: options() }),
+      refused: (failure) => problem.show(failure),
+    }),
   );
-  return made;
+  return [forFiles(button), problem];
+}
+
+/** Mark an element as one that is hidden while the model runs on this device. */
+export function forFiles(element: HTMLElement): HTMLElement {
+  element.classList.add("for-files");
+  return element;
+}
+
+/** Return the hints on files: one for the service, which begins with `about`, and one for this device. */
+export function describeFiles({ task }: ServedTask, about: string): readonly HTMLElement[] {
+  const limit = `A file may have ${PREDICTION_FILE_BYTES / 1e6} MB. The service deletes it when it has read it.`;
+  const onDevice = hint(
+    "Only the service reads files. For a file that must stay private, run ",
+    code(`edgetrain predict ${task} FILE`),
+    " on your own computer.",
+  );
+  onDevice.classList.add("for-device");
+  return [forFiles(hint(`${about} ${limit}`.trim())), onDevice];
 }
 
 /** All fields take text, which is read as a file's cell is: a number's field would drop `81,5`, and `yes`. */
@@ -228,5 +260,5 @@ function columnField({ name, kind, takes_gaps, values, unit }: InputColumn) {
   }
   const problem = new Problem(input);
   element.append(problem.element);
-  return { element, input, problem };
+  return { name, element, input, problem };
 }

@@ -4,9 +4,9 @@ import { toBase64 } from "../base64";
 import type { Screen } from "../console/screen";
 import type { Stage } from "../page/stage";
 import { SoundSettings } from "../recordings/sound_cutter";
-import { writeWav } from "../recordings/sound_file";
+import { writeWav } from "../recordings/wav";
 import { imageInput } from "./image_input";
-import { arraysInput, type Given, rowsInput } from "./inputs";
+import { arraysInput, type Give, rowsInput } from "./inputs";
 import { makeLogInput, makeSoundInput } from "./recording_inputs";
 import type { ServedTask } from "./responses";
 import { type SampleBody, sendArray, sendFile, sendInstance } from "./samples";
@@ -14,8 +14,7 @@ import { type SampleBody, sendArray, sendFile, sendInstance } from "./samples";
 interface InputContext {
   readonly screen: Screen;
   readonly task: ServedTask;
-  /** Answer this input; with null, clear the answer. */
-  readonly give: (given: Given | null) => void;
+  readonly give: Give;
   /** Read and answer the last input again. */
   readonly again: () => void;
 }
@@ -38,7 +37,7 @@ export const INPUT_KINDS: ReadonlyMap<string, InputKind> = new Map(
       makeSample: sendArray,
     },
     pictures: {
-      makeInput: ({ screen, give }) => imageInput(screen, give, () => give(null)),
+      makeInput: ({ screen, give }) => imageInput(screen, give),
       makeSample: () => sendFile("image/jpeg", "image.jpg"),
     },
     logs: {

@@ -4,7 +4,7 @@ import { findDefaultTask } from "../detectors";
 import "./predict.css";
 import { card, code, command, field, hint, link, menu, newId, statusLine } from "../console/parts";
 import type { Screen } from "../console/screen";
-import { Failure, failureOf } from "../failures";
+import { Failure, failureOf, messageFor } from "../failures";
 import { PATIENCE_MILLISECONDS } from "../limits";
 import { linkTo, linkToTask } from "../links";
 import { type Child, fill, make, setText } from "../page/elements";
@@ -13,11 +13,13 @@ import type { Stage } from "../page/stage";
 import { counted } from "../page/words";
 import type { Answer } from "../prediction/answers";
 import { describeOutliers } from "../prediction/outliers";
-import { concatenate, type Recording } from "../recordings/recording";
-import { listUnused } from "../tables/table";
-import { answerFile, type Leading } from "./answer_file";
+import { concatenate, type LiveRecording } from "../recordings/recording";
+import { disconnectedWords } from "../retrying";
+import { listTimes, writeAnswers } from "./answer_file";
 import { manyAnswers, oneAnswer, showNotes, summary } from "./answer_view";
 import type { Ask, Input, Outcome } from "./asking";
+import { AnsweredFile } from "./file_answers";
+import { askAboutFile, type ChosenFile } from "./file_service";
 import { type Given, Problem } from "./inputs";
 import { INPUT_KINDS, type InputKind } from "./kinds";
 import { type OnDevice, startOnDevice } from "./on_device";
@@ -32,9 +34,10 @@ import { Timeline } from "./timeline";
 const ON_DEVICE = "edgetrain.predict-on-device";
 const STAYS = "Your input is not sent. The model is downloaded once.";
 const IS_SENT = "Your input is sent to the service. Switch this on to keep it in this browser.";
+const STARTING = "An idle service may need half a minute to start.";
 const BEFORE = "The answer will appear here.";
 /** The failures that are shown at the input's own control. */
-const OF_INPUT = /^(input-invalid|file-too-large|microphone-|motion-)/;
+const OF_INPUT = /^(input-invalid|input-too-large|file-too-large|microphone-|motion-)/;
 
 /** Show a menu of the live models, and try one of them; by default that of the user's first task. */
 export async function showPredict(screen: Screen, name: string | null): Promise<void> {
@@ -107,6 +110,15 @@ async function showModel(
   );
 }
 
+/** What is shown with any answers. */
+interface Shown {
+  /** The name of the input's file, if it has one. */
+  readonly file: string | null;
+  readonly notes: readonly string[];
+  readonly version: string;
+  readonly writeCsv: () => BlobPart;
+}
+
 /** One model's input and answer. */
 class Trial {
   readonly element: HTMLElement;
@@ -155,6 +167,8 @@ class Trial {
       // Input that was given for this device is sent only if the user gives it again.
       this.#given = null;
       this.#stage?.showNothing();
+    } else if (this.#given?.needsService) {
+      this.#given = null;
     }
     this.#refresh();
   }
@@ -165,9 +179,27 @@ class Trial {
     this.#device = null;
   }
 
+  /** Why this version cannot run in the browser, if that is known before its download. */
+  get #obstacle(): Failure | null {
+    const reason = this.task.not_in_browser;
+    return reason && new Failure(`model-${reason}`);
+  }
+
   #refresh(): void {
-    setText(this.#whereWords, this.#switch.checked ? STAYS : IS_SENT);
+    const { checked } = this.#switch;
+    this.element.classList.toggle("on-device", checked);
+    // A switch that is on stays on until the user allows input to be sent.
+    this.#switch.disabled = !checked && this.#obstacle !== null;
+    setText(this.#whereWords, this.#describeSwitch());
     void this.screen.change(() => this.screen.load(() => this.#answerIt()));
+  }
+
+  #describeSwitch(): string {
+    const [{ checked }, obstacle] = [this.#switch, this.#obstacle];
+    if (obstacle === null) {
+      return checked ? STAYS : IS_SENT;
+    }
+    return `${messageFor(obstacle).text} ${checked ? "Switch this off to send your input there." : "Your input is sent there."}`;
   }
 
   /** Answer the last input. A refusal is shown at its field; other failures are thrown. */
@@ -201,6 +233,10 @@ class Trial {
 
   async #predict(given: Given | null, signal: AbortSignal): Promise<void> {
     const onDevice = this.#switch.checked;
+    if (onDevice && (this.#obstacle !== null || given?.needsService)) {
+      this.#say("No answer while On this device is switched on. Nothing was sent.");
+      return;
+    }
     const ask = onDevice ? await this.#askDevice() : askService(this.screen.api, this.task);
     signal.throwIfAborted();
     if (given === null) {
@@ -210,9 +246,12 @@ class Trial {
     this.#say("Predicting...");
     const input = await given.read();
     signal.throwIfAborted();
+    if ("options" in input) {
+      await this.#answerFile(input, signal);
+      return;
+    }
     const askPatiently = async (part: Input, showsProgress = false) => {
-      const waiting = () =>
-        signal.aborted || this.#say("Predicting... An idle service may need half a minute to start.");
+      const waiting = () => signal.aborted || this.#say(`Predicting... ${STARTING}`);
       const patience = onDevice ? undefined : setTimeout(waiting, PATIENCE_MILLISECONDS);
       const progress = (share: number) => {
         clearTimeout(patience);
@@ -225,44 +264,69 @@ class Trial {
       return outcome;
     };
     if ("parts" in input) {
-      await this.#follow(given, input, askPatiently, signal);
+      await this.#follow(input, askPatiently, signal);
     } else {
       this.#show(given, input, await askPatiently(input, true));
     }
   }
 
-  /** Answer a recording part by part. A sensor's answers are shown as they come, and stay after a failure. */
-  async #follow(
-    given: Given,
-    recording: Recording,
-    ask: (x: Input) => Promise<Outcome>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const timeline = new Timeline(this.task, given.live !== undefined);
-    this.#say(given.live ? "Waiting for the first window..." : "Predicting...");
+  /** Show nothing of a file until all of it is answered, because a fault in any row refuses it. */
+  async #answerFile(chosen: ChosenFile, signal: AbortSignal): Promise<void> {
+    const [{ task }, { name }] = [this, chosen.file];
+    const answered = new AnsweredFile(task);
+    let patience: ReturnType<typeof setTimeout> | undefined;
+    const say = (words: string, share: number | null = null) => {
+      clearTimeout(patience);
+      if (!signal.aborted) {
+        this.#say(words, share);
+      }
+    };
+    const sent = (share: number) => {
+      if (share < 1) {
+        say(`Sending ${name}...`, share);
+        return;
+      }
+      say(`The service is reading ${name}...`);
+      patience = setTimeout(() => say(`The service is reading ${name}... ${STARTING}`), PATIENCE_MILLISECONDS);
+    };
+    const disconnected = (failure: Failure) => say(disconnectedWords(failure));
+    sent(0);
     try {
-      for await (const { windows, done } of recording.parts) {
-        signal.throwIfAborted();
-        if (windows.length > 0) {
-          timeline.add(windows, await ask(concatenate(windows.map(({ x }) => x))));
-          this.#showProgress(recording, timeline, done);
-        }
+      for await (const part of askAboutFile(this.screen.api, task.task, chosen, { signal, sent, disconnected })) {
+        answered.add(part);
+        say(`Predicting... ${counted(answered.count, "answer")} so far.`);
       }
-    } catch (error) {
-      if (given.live && !signal.aborted) {
-        this.#showTimeline(given, recording, timeline);
-      }
-      throw error;
+    } finally {
+      clearTimeout(patience);
     }
     signal.throwIfAborted();
-    this.#showTimeline(given, recording, timeline);
+    const { timeline, first, count, lines, notes, version } = answered;
+    const shown = { file: name, notes, version, writeCsv: () => new Blob(answered.csv) };
+    if (timeline.count > 0) {
+      this.#showTimeline(timeline, shown);
+    } else {
+      this.#showOutcome(shown, first, counted(count, "row"), () => manyAnswers(task, first, count, lines));
+    }
   }
 
-  #showProgress(recording: Recording, timeline: Timeline, done: number | null): void {
-    if (done !== null) {
-      this.#say("Predicting...", done);
-      return;
+  /** Answer a sensor's windows. The answers are shown as they come, and stay after a failure. */
+  async #follow(recording: LiveRecording, ask: (x: Input) => Promise<Outcome>, signal: AbortSignal): Promise<void> {
+    const timeline = new Timeline(this.task, true);
+    this.#say("Waiting for the first window...");
+    try {
+      for await (const windows of recording.parts) {
+        signal.throwIfAborted();
+        timeline.add(windows, await ask(concatenate(windows.map(({ x }) => x))));
+        this.#showRecent(recording, timeline);
+      }
+    } finally {
+      if (!signal.aborted) {
+        this.#showRecording(recording, timeline);
+      }
     }
+  }
+
+  #showRecent(recording: LiveRecording, timeline: Timeline): void {
     const isFirst = !this.#answer.hasChildNodes();
     this.#announce(`Version ${this.task.version} is answering`, timeline.entries.at(-1)?.answer);
     fill(this.#answer, ...timeline.showRecent(), showNotes([...timeline.listNotes(), ...recording.listNotes()]));
@@ -271,28 +335,30 @@ class Trial {
     }
   }
 
-  #showTimeline({ file }: Given, recording: Recording, timeline: Timeline): void {
-    const { entries, count, hasForecasts, hasSeries } = timeline;
+  #showRecording(recording: LiveRecording, timeline: Timeline): void {
+    const [{ task }, { entries, count }] = [this, timeline];
     if (count === 0) {
       this.#say("No answer: the recording ended before its first window.");
       fill(this.#answer, showNotes(recording.listNotes()));
       return;
     }
-    const rows = entries.map(({ series, start, end, at }) =>
-      [series, start, end, at].filter((cell) => cell !== undefined),
-    );
-    const names = [...(hasSeries ? ["series"] : []), "start", "end", ...(hasForecasts ? ["at"] : [])];
-    const times = { names, rows, separator: recording.separator ?? "," };
     const answers = entries.map(({ answer }) => answer);
-    const outcome = {
-      answers,
+    this.#showTimeline(timeline, {
+      file: null,
       notes: [...timeline.listNotes(), ...recording.listNotes()],
-      version: String(this.task.version),
-    };
-    this.#showOutcome(file, times, outcome, counted(count, "window"), () => timeline.showAll());
-    if (hasForecasts) {
-      this.#answer.prepend(timeline.showLatestForecast());
-    }
+      version: String(task.version),
+      writeCsv: () => writeAnswers(task, listTimes(entries), answers),
+    });
+  }
+
+  #showTimeline(timeline: Timeline, shown: Shown): void {
+    const count = counted(timeline.count, timeline.hasForecasts ? "forecast" : "window");
+    // A forecast has its own view, even if it is the only one.
+    const first = timeline.hasForecasts ? [] : timeline.entries.slice(0, 2).map(({ answer }) => answer);
+    this.#showOutcome(shown, first, count, () => [
+      timeline.hasForecasts && timeline.showLatestForecast(),
+      ...(timeline.count > 1 ? timeline.showAll() : []),
+    ]);
   }
 
   async #askDevice(): Promise<Ask> {
@@ -308,30 +374,26 @@ class Trial {
     return (await starting).ask;
   }
 
-  #show({ file }: Given, input: Input, outcome: Outcome): void {
-    const [{ task }, { answers }, table] = [this, outcome, "rows" in input ? input : null];
-    const columns = task.columns.map(({ name }) => name);
-    const nameRow = (at: number) => (table?.lines ? `line ${table.lines[at]}` : `row ${at}`);
-    const far = describeOutliers(outcome.outliers ?? [], answers.length > 1 ? nameRow : null);
-    const notes = [...far, ...outcome.notes, ...(table === null ? [] : listUnused(table, columns, task.ignored))];
-    const showMany = () => manyAnswers(task, answers, table?.lines ?? null);
-    this.#showOutcome(file, table, { ...outcome, notes }, counted(answers.length, "row"), showMany);
+  #show({ file }: Given, input: Input, { answers, outliers = [], notes, version }: Outcome): void {
+    const { task } = this;
+    const far = describeOutliers(outliers, answers.length > 1 ? (at) => `row ${at}` : null);
+    const typed = "cells" in input ? { names: [...input.cells.keys()], rows: [[...input.cells.values()]] } : null;
+    const shown = { file, notes: [...far, ...notes], version, writeCsv: () => writeAnswers(task, typed, answers) };
+    const showMany = () => manyAnswers(task, answers, answers.length, null);
+    this.#showOutcome(shown, answers, counted(answers.length, "row"), showMany);
   }
 
-  /** `count` and `showMany` are used if there are several answers. */
+  /** `count` and `showMany` are used unless `answers`, which are the first ones, has exactly one. */
   #showOutcome(
-    file: string | null,
-    table: Leading | null,
-    { answers, notes, version }: Outcome,
+    { file, notes, version, writeCsv }: Shown,
+    answers: readonly Answer[],
     count: string,
     showMany: () => readonly Child[],
   ): void {
     const { task } = this;
     const [only] = answers.length === 1 ? answers : [];
     const name = `${file?.replace(/\.\w+$/, "") ?? task.task}-predictions.csv`;
-    const save = this.screen.button("Save as CSV", async () =>
-      saveFile(name, answerFile(task, table, answers), "text/csv"),
-    );
+    const save = this.screen.button("Save as CSV", async () => saveFile(name, writeCsv(), "text/csv"));
     const what = only ? (file ?? "") : `${count}${file === null ? "" : ` of ${file}`}`;
     this.#announce(`${what ? `${what} answered` : "Answered"} by version ${version}`, only);
     fill(

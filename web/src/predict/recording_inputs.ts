@@ -2,22 +2,25 @@
 
 import { parseResponse } from "../api";
 import { card, field, hint } from "../console/parts";
-import { failureOf, inputFailure } from "../failures";
+import { type Failure, failureOf, inputFailure } from "../failures";
 import { make } from "../page/elements";
-import { counted } from "../page/words";
-import { describeWindow, LogCutter, LogSettings } from "../recordings/log_cutter";
-import { readLog } from "../recordings/log_file";
-import { listWrittenColumns } from "../recordings/log_sensors";
-import { splitClockName } from "../recordings/log_split_clocks";
-import { convertSeconds, describeSeconds } from "../recordings/log_times";
+import { LogCutter } from "../recordings/log_cutter";
+import { describeSamples, LogSettings } from "../recordings/log_settings";
 import { startMicrophone } from "../recordings/microphone";
 import { startMotion } from "../recordings/motion";
 import { LiveRecording } from "../recordings/recording";
-import { CLIP_WINDOWS, cutSound, SoundCutter, SoundSettings } from "../recordings/sound_cutter";
-import { decodeSound } from "../recordings/sound_file";
-import { decoded, readCsv } from "../tables/csv";
+import { CLIP_WINDOWS, SoundCutter, SoundSettings } from "../recordings/sound_cutter";
 import { listed } from "../tables/text";
-import { CSV_FILES, fileChooser, type Give, makeForm, notationFields, Problem } from "./inputs";
+import {
+  describeFiles,
+  fileChooser,
+  forFiles,
+  type Give,
+  makeForm,
+  notationFields,
+  Problem,
+  TABLE_FILES,
+} from "./inputs";
 import type { ServedTask } from "./responses";
 import { makeSensorFields } from "./sensor_fields";
 
@@ -27,10 +30,7 @@ const MAX_GAPS = 50;
 
 export function makeSoundInput(task: ServedTask, give: Give): HTMLElement {
   const settings = parseResponse(() => SoundSettings(task.input, "input"));
-  const [choose, ofFile] = fileChooser("Choose a sound file", "audio/*,.wav,.flac,.ogg,.mp3", give, async (bytes) => {
-    const { samples, rate } = await decodeSound(bytes);
-    return { parts: cutSound(settings, samples, rate), listNotes: () => [] };
-  });
+  const [choose, ofFile] = fileChooser("Choose a sound file", "audio/*,.wav,.flac,.ogg,.mp3", give);
   const level = make("meter", { min: QUIETEST_DECIBELS, max: 0, ariaLabel: "Loudness", hidden: true });
   const { button, problem, toggle } = makeLiveButton("the microphone", give, (live) => {
     let cutter: SoundCutter | undefined;
@@ -48,56 +48,69 @@ export function makeSoundInput(task: ServedTask, give: Give): HTMLElement {
   const [seconds, hop] = [settings.window / settings.rate, settings.hop / settings.rate];
   const about = hint(
     `A clip of up to ${CLIP_WINDOWS * seconds} s gets one answer. Longer sound gets one every ${hop} s, for a window of ${seconds} s. `,
-    "Files can be WAV, FLAC, Ogg or MP3. Times are in seconds.",
+    "Times are in seconds.",
   );
   const actions = make("div", { className: "actions" }, button, choose);
-  return card("Input", makeForm(toggle, actions, level, problem.element, ofFile.element, about));
+  const files = describeFiles(task, "Files can be WAV, FLAC, Ogg or MP3.");
+  return card("Input", makeForm(toggle, actions, level, problem.element, ofFile.element, about, ...files));
 }
 
 /** `again` is called when the last file has to be read in another way. */
 export function makeLogInput(task: ServedTask, give: Give, again: () => void): HTMLElement {
   const settings = parseResponse(() => LogSettings(task.input, "input"));
   const { time_column: clock } = settings;
-  const channels = listWrittenColumns(settings);
-  const names = [...splitClockName(settings), ...channels];
   const [choices, notation] = notationFields([{ kind: "number" }, { kind: "date" }], again);
   const rate = make("input", { type: "number", step: "any", placeholder: clock === null ? `${settings.rate}` : "" });
   choices.append(field("Rate", rate, "Rows in a second, for a log without times"));
-  const [choose, ofFile] = fileChooser("Choose a log", CSV_FILES, give, (bytes) => {
+  const options = () => {
     if (rate.validity.badInput || rate.valueAsNumber <= 0) {
       throw inputFailure("the rate is not a number above 0: expected the rows in a second, such as 50");
     }
-    const table = {
-      ...readCsv(decoded(bytes, names), [...names, ...settings.channels], [], { isLog: true }),
-      notation: notation(),
+    return { ...notation(), ...(rate.value === "" ? {} : { rate: String(rate.valueAsNumber) }) };
+  };
+  const details = make("details", {}, make("summary", {}, "How the file is written"), choices);
+  const giveLog: Give = (given) => {
+    // A refusal may ask for one of these choices.
+    const refused = (failure: Failure) => {
+      details.open = true;
+      given?.refused(failure);
     };
-    return readLog(settings, table, rate.value === "" ? null : rate.valueAsNumber);
-  });
+    give(given && { ...given, refused });
+  };
+  const [choose, ofFile] = fileChooser("Choose a log", TABLE_FILES, giveLog, options);
   return card(
     "Input",
-    make("div", { className: "actions" }, choose),
+    forFiles(make("div", { className: "actions" }, choose)),
     ofFile.element,
-    hint(`A CSV file with the columns ${listed(names)}. ${describeAnswers(settings)}`),
-    make("details", {}, make("summary", {}, "How the file is written"), choices),
+    hint(describeAnswers(settings)),
+    ...describeFiles(task, describeColumns(settings)),
+    forFiles(details),
     settings.ahead === 0 &&
       make("details", {}, make("summary", {}, "A phone's motion sensors"), makeMotionForm(task.task, settings, give)),
   );
 }
 
-function describeAnswers({ channels, rate, length, hop, ahead, time_column }: LogSettings): string {
-  const countsRows = time_column === null && rate === 1;
-  const describe = (samples: number) => (countsRows ? counted(samples, "row") : describeSeconds(samples / rate));
-  if (ahead === 0) {
-    return `It gets an answer every ${describe(hop)}, for a window of ${describe(length)}.`;
+function describeColumns({ time_column: clock, channels, sensors, sensor_column: sensor }: LogSettings): string {
+  if (sensors.length > 0) {
+    return `A CSV file or a workbook with readings of ${listed(channels)}, whose column ${sensor} names each row's sensor.`;
   }
-  const need = `It needs at least ${describe(length)}, in steps of ${describe(1)}.`;
+  return `A CSV file or a workbook, with the columns ${listed([...(clock === null ? [] : [clock]), ...channels])}.`;
+}
+
+function describeAnswers(settings: LogSettings): string {
+  const { channels, length, hop, ahead } = settings;
+  const describe = (samples: number) => describeSamples(settings, samples);
+  if (ahead === 0) {
+    return `A log gets an answer every ${describe(hop)}, for a window of ${describe(length)}.`;
+  }
+  const need = `A log needs at least ${describe(length)}, in steps of ${describe(1)}.`;
   return `${need} From then on, each row gets a forecast of ${channels[0]} ${describe(ahead)} ahead.`;
 }
 
 function makeMotionForm(task: string, settings: LogSettings, give: Give): HTMLElement {
   const sensors = makeSensorFields(task, settings.channels);
   const { button, problem, toggle } = makeLiveButton("the sensors", give, (live) => {
-    const cutter = new LogCutter(settings, live.remarks, convertSeconds);
+    const cutter = new LogCutter(settings, live.remarks);
     let gaps = 0;
     sensors.element.disabled = true;
     live.signal.addEventListener("abort", () => {
@@ -109,7 +122,8 @@ function makeMotionForm(task: string, settings: LogSettings, give: Give): HTMLEl
       live.add(cutter.feed({ time, values }));
       sensors.showReadings(values);
       if (gaps === MAX_GAPS) {
-        live.stop(inputFailure(`this device's sensors report too rarely: expected ${describeWindow(settings)}`));
+        const most = describeSamples(settings, settings.max_gap);
+        live.stop(inputFailure(`this device's sensors report too rarely: expected readings at most ${most} apart`));
       }
     });
   });

@@ -1,4 +1,4 @@
-/** Asks the API. Input beyond the limits of one request is sent in several. */
+/** Asks the API about what the page itself produces. Input beyond the limits of one request is sent in several. */
 
 import { type Api, parseResponse } from "../api";
 import { path, request } from "../console/readers";
@@ -7,12 +7,11 @@ import { PREDICTION_BYTES } from "../limits";
 import { type Answer, answerOf } from "../prediction/answers";
 import { sizeOf } from "../prediction/arrays";
 import { joinOutliers, type Outliers, parseOutliers } from "../prediction/outliers";
-import { placeOf, type Table } from "../tables/table";
 import type { Ask, Input } from "./asking";
 import { INPUT_KINDS } from "./kinds";
 import { PredictionsReply, ServedTask, ServedTasks } from "./responses";
 
-const KINDS: Kinds = { 400: "input-invalid", 404: "not-served", 413: "input-invalid", 415: "input-invalid" };
+export const KINDS: Kinds = { 400: "input-invalid", 404: "not-served", 413: "input-too-large", 415: "input-invalid" };
 const ENVELOPE = '{"instances":[]}'.length;
 
 export async function servedTasks(api: Api): Promise<ServedTasks["tasks"]> {
@@ -61,7 +60,8 @@ function* partsOf(task: ServedTask, input: Input): Generator<{ body: Blob | stri
     yield { body: input, type: input.type, done: 1 };
     return;
   }
-  const [count, instance] = input instanceof Float32Array ? arrays(task, input) : rows(task, input);
+  const [count, instance] =
+    input instanceof Float32Array ? arrays(task, input) : ([1, () => Object.fromEntries(input.cells)] as const);
   const part = (texts: string[], end: number) => ({
     body: `{"instances":[${texts.join()}]}`,
     type: "application/json",
@@ -94,17 +94,9 @@ function arrays(task: ServedTask, x: Float32Array): Instances {
   return [x.length / size, instance];
 }
 
-/** Only the task's columns are sent, as the text that they are. */
-function rows({ columns }: ServedTask, table: Table): Instances {
-  const places = columns.map(({ name }) => [name, placeOf(table, name)] as const);
-  const instance = (row: number) => Object.fromEntries(places.map(([name, at]) => [name, table.rows[row]?.[at]]));
-  return [table.rows.length, instance];
-}
-
-/** Return the query's parameters that say how a table's cells are written. */
+/** Return the query's parameters that say how a row's cells are written. */
 function notationOf(input: Input): string {
-  const semicolons = "rows" in input && input.separator === ";" ? { separator: "semicolon" } : {};
-  const query = String(new URLSearchParams({ ...("rows" in input ? input.notation : {}), ...semicolons }));
+  const query = String(new URLSearchParams({ ...("cells" in input ? input.notation : {}) }));
   return query && `&${query}`;
 }
 
@@ -123,8 +115,6 @@ function located(error: unknown, { columns }: ServedTask, input: Input, first: n
     .replace(/the query date_order=.*/s, "a choice of the order of dates")
     .replace(/the query decimal_mark=.*/s, "a choice of the decimal mark");
   const column = columns.find(({ name }) => detail.startsWith(`${name} is `));
-  const at = first + Number(row);
-  const lines = "lines" in input ? input.lines : undefined;
-  const where = row === undefined || lines === null ? "" : lines ? `line ${lines[at]}: ` : `row ${at}: `;
+  const where = row === undefined || "cells" in input ? "" : `row ${first + Number(row)}: `;
   return inputFailure(where + detail, column?.name);
 }

@@ -9,9 +9,11 @@ import { counted, percent } from "../page/words";
 import { type Answer, chosen, findConfidence, isSilence, type Task } from "../prediction/answers";
 import { describeOutliers, joinOutliers, type Outliers } from "../prediction/outliers";
 import type { Span } from "../recordings/recording";
-import { bar, bars, formatNumber, makeTable, summary } from "./answer_view";
+import { bar, bars, makeTable, summary } from "./answer_view";
 import type { Outcome } from "./asking";
+import { chooseFormat, type Format } from "./numbers";
 import type { ServedTask } from "./responses";
+import { type Clock, chooseClock, formatForecastTime, formatTime } from "./times";
 
 /** The newest windows of a live recording that are kept. */
 export const MAX_LIVE_WINDOWS = 1_000;
@@ -31,6 +33,13 @@ export interface Entry extends Span {
 interface Stretch {
   readonly name: string;
   readonly entries: [Entry, ...Entry[]];
+}
+
+/** The model, and how its numbers and the recording's times are shown. */
+interface Style {
+  readonly task: Task;
+  readonly format: Format;
+  readonly clock: Clock;
 }
 
 export class Timeline {
@@ -68,12 +77,21 @@ export class Timeline {
     return this.entries[0]?.series !== undefined;
   }
 
+  get #style(): Style {
+    const { task, entries } = this;
+    const last = entries.at(-1);
+    const answers = entries.filter(({ series }) => series === last?.series).map(({ answer }) => answer);
+    const format = chooseFormat(answers, { areForecasts: this.hasForecasts });
+    return { task, format, clock: chooseClock(task, last) };
+  }
+
   /** Show the forecast from the last row, which is for a time after the log; of a long table, that of each series. */
   showLatestForecast(): HTMLElement {
+    const { format, clock } = this.#style;
     if (this.hasSeries) {
       const latest = [...groupBySeries(this.entries)].slice(0, MAX_STRETCHES).map(([series = "", own]) => {
         const { answer, at = "" } = own.at(-1) as Entry;
-        return [series, formatForecastTime(at), summary(this.task, answer)];
+        return [series, formatForecastTime(clock(at)), summary(this.task, answer, format)];
       });
       return makeTable(["Series", "At", "Latest forecast"], latest);
     }
@@ -81,9 +99,9 @@ export class Timeline {
     return make(
       "p",
       { className: "verdict" },
-      summary(this.task, answer),
+      summary(this.task, answer, format),
       make("br", {}),
-      `at ${formatForecastTime(at)}`,
+      `at ${formatForecastTime(clock(at))}`,
     );
   }
 
@@ -94,29 +112,28 @@ export class Timeline {
 
   /** Show the newest answer, and those shortly before it. */
   showRecent(): readonly Child[] {
-    const { task } = this;
+    const style = this.#style;
     const entries = this.entries.slice(-RECENT_WINDOWS);
-    const stretches = findStretches(task, entries).slice(-RECENT_STRETCHES).reverse();
+    const stretches = findStretches(style, entries).slice(-RECENT_STRETCHES).reverse();
     const verdict = make("p", { className: "verdict" }, stretches[0]?.name ?? "");
-    return [verdict, ...draw(task, entries), tabulate(task, stretches, entries)];
+    return [verdict, ...draw(style, entries), tabulate(style, stretches, entries)];
   }
 
   showAll(): readonly Child[] {
     const { task, entries } = this;
-    const stretches = findStretches(task, entries);
-    if (this.hasForecasts) {
-      stretches.reverse();
-    }
+    const style = this.#style;
+    const stretches = findStretches(style, this.hasForecasts ? entries.slice(-MAX_STRETCHES).reverse() : entries);
+    const rows = this.hasForecasts ? entries.length : stretches.length;
     const later = stretches.slice(FIRST_STRETCHES, MAX_STRETCHES);
     return [
-      ...(this.hasSeries ? drawSeries(task, entries) : draw(task, entries)),
+      ...(this.hasSeries ? drawSeries(style, entries) : draw(style, entries)),
       ...(task.kind === "regression" ? [] : showTotals(task, stretches, entries.length)),
-      tabulate(task, stretches.slice(0, FIRST_STRETCHES), entries),
+      tabulate(style, stretches.slice(0, FIRST_STRETCHES), entries),
       later.length > 0 &&
-        make("details", {}, make("summary", {}, `${later.length} more`), tabulate(task, later, entries)),
-      stretches.length > MAX_STRETCHES &&
+        make("details", {}, make("summary", {}, `${later.length} more`), tabulate(style, later, entries)),
+      rows > MAX_STRETCHES &&
         hint(
-          `The table has the ${this.hasForecasts ? "latest" : "first"} ${MAX_STRETCHES} of ${counted(stretches.length, "row")}.`,
+          `The table has the ${this.hasForecasts ? "latest" : "first"} ${MAX_STRETCHES} of ${counted(rows, "row")}.`,
         ),
       hint(
         entries.length < this.count
@@ -127,10 +144,10 @@ export class Timeline {
   }
 }
 
-export function findStretches(task: Task, entries: readonly Entry[]): Stretch[] {
+export function findStretches({ task, format }: Omit<Style, "clock">, entries: readonly Entry[]): Stretch[] {
   const stretches: Stretch[] = [];
   for (const entry of entries) {
-    const [name, last] = [summary(task, entry.answer), stretches.at(-1)];
+    const [name, last] = [summary(task, entry.answer, format), stretches.at(-1)];
     if (last?.name === name && last.entries[0].series === entry.series && !entry.followsGap && entry.at === undefined) {
       last.entries.push(entry);
     } else {
@@ -151,12 +168,12 @@ function groupBySeries(entries: readonly Entry[]): Map<string | undefined, Entry
 }
 
 /** Draw the first series of a long table, each under its name. */
-function drawSeries(task: Task, entries: readonly Entry[]): readonly Child[] {
+function drawSeries(style: Style, entries: readonly Entry[]): readonly Child[] {
   const all = [...groupBySeries(entries)];
   return [
     ...all
       .slice(0, MAX_DRAWN_SERIES)
-      .flatMap(([series, own]) => [make("p", {}, `Series ${series}`), ...draw(task, own)]),
+      .flatMap(([series, own]) => [make("p", {}, `Series ${series}`), ...draw(style, own)]),
     all.length > MAX_DRAWN_SERIES && hint(`The first ${MAX_DRAWN_SERIES} of ${all.length} series are drawn.`),
   ];
 }
@@ -166,22 +183,17 @@ function chooseColour(task: Task, answer: Answer): string {
   return places.length === 0 ? "#8b9099" : colourOf(places.reduce((all, at) => (all + 1) * answer.labels.length + at));
 }
 
-function formatTime(time: Span["start"]): string {
-  return typeof time === "string" ? time.replace("T", " ") : String(Number(time.toFixed(3)));
-}
-
-/** Return a time without a fraction or seconds that are zero. */
-function formatForecastTime(time: Span["start"]): string {
-  return formatTime(time).replace(/( \d\d:\d\d)(?::00|(:\d\d))\.000(?!\d)/, "$1$2");
-}
-
 /** Draw the windows side by side, above the times of the first and the last. */
-function draw(task: Task, entries: readonly Entry[]): readonly Child[] {
+function draw({ task, format, clock }: Style, entries: readonly Entry[]): readonly Child[] {
   const showTime = (entry: Entry | undefined, side: "start" | "end") =>
-    make("span", {}, entry?.at === undefined ? formatTime(entry?.[side] ?? "") : formatForecastTime(entry.at));
+    make(
+      "span",
+      {},
+      entry?.at === undefined ? formatTime(clock(entry?.[side] ?? "")) : formatForecastTime(clock(entry.at)),
+    );
   const ends = [showTime(entries[0], "start"), showTime(entries.at(-1), "end")];
   const axis = make("p", { className: "hint time-axis" }, ...ends);
-  return [...(task.kind === "regression" ? drawCurves(entries) : [drawBand(task, entries)]), axis];
+  return [...(task.kind === "regression" ? drawCurves(entries, format) : [drawBand(task, entries)]), axis];
 }
 
 function drawBand(task: Task, entries: readonly Entry[]): HTMLElement {
@@ -200,17 +212,27 @@ function drawBand(task: Task, entries: readonly Entry[]): HTMLElement {
   return band;
 }
 
-function drawCurves(entries: readonly Entry[]): readonly Child[] {
+function drawCurves(entries: readonly Entry[], format: Format): readonly Child[] {
   return (entries[0]?.answer.labels ?? []).flatMap((label, place) => {
     const values = entries.map(({ answer }) => answer.values[0]?.[place] ?? 0);
     const sorted = Float64Array.from(values).sort();
     const [low = 0, high = 0] = [sorted[0], sorted.at(-1)];
     const viewBox = `0 0 ${Math.max(1, values.length - 1)} 1`;
     const curve = shape("svg", { class: "time-curve", viewBox, preserveAspectRatio: "none", "aria-hidden": "true" });
-    const points = values.map((value, at) => `${at},${((high - value) / (high - low || 1)).toFixed(3)}`);
+    const points = thin(values).map((at) => `${at},${((high - (values[at] ?? 0)) / (high - low || 1)).toFixed(3)}`);
     curve.append(shape("polyline", { points: points.join(" ") }));
-    return [make("p", {}, `${label}: ${formatNumber(low)} to ${formatNumber(high)}`), curve];
+    return [make("p", {}, `${label}: ${format(low, place)} to ${format(high, place)}`), curve];
   });
+}
+
+/** Return the positions of the values that are drawn: for each point, its lowest and its highest. */
+function thin(values: readonly number[]): number[] {
+  const size = Math.ceil(values.length / POINTS);
+  return Array.from({ length: Math.ceil(values.length / size) }, (_, point) => {
+    const own = values.slice(point * size, (point + 1) * size);
+    const places = new Set([own.indexOf(Math.min(...own)), own.indexOf(Math.max(...own))]);
+    return [...places].sort((one, other) => one - other).map((at) => point * size + at);
+  }).flat();
 }
 
 function showTotals(task: Task, stretches: readonly Stretch[], all: number): readonly Child[] {
@@ -226,7 +248,7 @@ function showTotals(task: Task, stretches: readonly Stretch[], all: number): rea
   return bars("Answers of the windows", shares);
 }
 
-function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Entry[]): HTMLElement {
+function tabulate({ task, clock }: Style, stretches: readonly Stretch[], drawn: readonly Entry[]): HTMLElement {
   const makeNamedTable = (header: string[], rows: Child[][]) => {
     if (drawn[0]?.series === undefined) {
       return makeTable(header, rows);
@@ -235,14 +257,15 @@ function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Ent
     return makeTable(["Series", ...header], named);
   };
   if (drawn[0]?.at !== undefined) {
-    const forecasts = stretches.map(({ name, entries }) => [formatForecastTime(entries[0].at ?? ""), name]);
+    const forecasts = stretches.map(({ name, entries }) => [formatForecastTime(clock(entries[0].at ?? "")), name]);
     return makeNamedTable(["At", "Forecast"], forecasts);
   }
   const hasProbability = task.kind === "classification";
   // The axis above the table has the day and the zone.
-  const [day] = /^\d{4}-\d\d-\d\d(?=T)/.exec(String(drawn[0]?.start)) ?? [];
-  const isOneDay = drawn.every(({ end }) => String(end).startsWith(`${day}T`));
-  const format = (time: Span["start"] = "") => formatTime(isOneDay ? (/T([\d:.]+)/.exec(`${time}`)?.[1] ?? "") : time);
+  const [day] = /^\d{4}-\d\d-\d\d(?=T)/.exec(String(clock(drawn[0]?.start ?? ""))) ?? [];
+  const isOneDay = drawn.every(({ end }) => String(clock(end)).startsWith(`${day}T`));
+  const format = (time: Span["start"] = "") =>
+    formatTime(isOneDay ? (/T([\d:.]+)/.exec(`${clock(time)}`)?.[1] ?? "") : clock(time));
   const rows = stretches.map(({ name, entries }) => {
     const named = make("span", { className: task.kind === "regression" ? "" : "swatched" }, name);
     named.style.setProperty("--swatch", chooseColour(task, entries[0].answer));

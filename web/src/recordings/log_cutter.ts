@@ -1,52 +1,15 @@
-/** Cuts rows that are in order into windows, in constant memory, like `Grid` in `edgetrain/inputs/logs/cutter.py`. */
+/** Cuts a sensor's readings into windows, in constant memory, like `Grid` in `edgetrain/inputs/logs/cutter.py`. */
 
-import { flag, number } from "../checks";
-import { anyText, listOf, mapOf, oneOf, optional, orElse, type Read, record } from "../console/readers";
-import { counted } from "../page/words";
 import { countInside, LOBES, type Reading, resample } from "./log_resampling";
-import { describeSeconds } from "./log_times";
-import { MONTH } from "./log_timetable";
-import type { Remarks, Span, Window } from "./recording";
+import type { LogSettings } from "./log_settings";
+import type { Remarks, Window } from "./recording";
 
 /** Positions are rounded to this part of a sample. */
 const RESOLUTION = 256;
 /** The part of a sample by which a step may exceed `max_gap`, and by which a window may end after the last row. */
 const SLACK = 0.5;
 /** A log counts as resampled if its rate differs by this factor. */
-export const OTHER_RATE = 1.2;
-
-export const GAPS = "Gaps in time, which no window spans";
-export const FASTER = "Windows that were resampled from a higher rate";
-
-export const LogSettings = record({
-  channels: listOf(anyText),
-  rate: number,
-  length: number,
-  hop: number,
-  time_column: optional(anyText),
-  time_unit: optional(oneOf("s", "ms", "us", "ns", "min", "h", "d")),
-  max_gap: number,
-  missing: orElse(listOf(anyText), []),
-  decimal: optional(oneOf(".", ",")),
-  day_first: optional(flag),
-  sensors: orElse(listOf(anyText), []),
-  sensor_column: orElse(anyText, "sensor"),
-  slow_channels: orElse(mapOf(number), new Map<string, number>()),
-  series_columns: orElse(listOf(anyText), []),
-  zones: orElse(listOf(anyText), []),
-  ahead: orElse(number, 0),
-  has_calendar: orElse(flag, false),
-  steps: optional(oneOf("days", "months")),
-  working_days: orElse(listOf(anyText), []),
-  is_total: orElse(flag, false),
-  has_short_dates: orElse(flag, false),
-});
-export type LogSettings = Read<typeof LogSettings>;
-
-/** Return whether a row may have only some of the channels, because several sensors make the log. */
-export function joinsSensors({ sensors, slow_channels }: LogSettings): boolean {
-  return sensors.length > 0 || slow_channels.size > 0;
-}
+const OTHER_RATE = 1.2;
 
 export interface Row {
   readonly time: number;
@@ -68,7 +31,6 @@ export class LogCutter {
   constructor(
     private readonly settings: LogSettings,
     private readonly remarks: Remarks,
-    private readonly formatTime: (seconds: number) => Span["start"],
   ) {
     this.#margin = Math.max(LOBES, settings.max_gap);
   }
@@ -80,7 +42,7 @@ export class LogCutter {
       return [];
     }
     const isGap = this.isGap(time);
-    this.remarks.count(GAPS, isGap);
+    this.remarks.count("Gaps in time, which no window spans", isGap);
     const earlier = isGap ? this.finish() : [];
     if (Number.isNaN(this.#latest)) {
       [this.#origin, this.#next] = [time, 0];
@@ -113,7 +75,7 @@ export class LogCutter {
       this.#rows = this.#rows.filter(({ position }) => position >= this.#next - this.#margin);
       const [x, start, followsGap] = [this.#computeSamples(), this.#origin + this.#next / rate, this.#followsGap];
       if (x !== null) {
-        windows.push({ x, start: this.formatTime(start), end: this.formatTime(start + length / rate), followsGap });
+        windows.push({ x, start: roundTime(start), end: roundTime(start + length / rate), followsGap });
       }
       this.#followsGap = x === null;
     }
@@ -139,9 +101,9 @@ export class LogCutter {
     }
     const counts = known.map((own) => countInside(own, length));
     const [least, most] = [Math.min(...counts), Math.max(...counts)];
-    const isFilled = !joinsSensors(this.settings) && least < countInside(near, length);
+    const isFilled = least < countInside(near, length);
     remarks.count("Windows in which missing values were interpolated", isFilled);
-    remarks.count(FASTER, most > length * OTHER_RATE);
+    remarks.count("Windows that were resampled from a higher rate", most > length * OTHER_RATE);
     const isSlower = most < length / OTHER_RATE;
     remarks.count("Windows that were resampled from a lower rate, and so lack the fastest changes", isSlower);
     const samples = known
@@ -158,13 +120,7 @@ export class LogCutter {
   }
 }
 
-/** Say what a window needs, for the message about a log that has none. */
-export function describeWindow({ length, rate, max_gap, steps, working_days }: LogSettings): string {
-  const describe = (samples: number) => {
-    if (working_days.length > 0) {
-      return counted(samples, "working day");
-    }
-    return steps === "months" ? counted(Math.round(samples / rate / MONTH), "month") : describeSeconds(samples / rate);
-  };
-  return `${describe(length)} in which no readings are more than ${describe(max_gap)} apart`;
+/** Round seconds to the microsecond. */
+function roundTime(seconds: number): number {
+  return Number(seconds.toFixed(6));
 }

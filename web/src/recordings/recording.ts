@@ -1,7 +1,6 @@
-/** A file or a live sensor, as the windows that a model answers. */
+/** A live sensor, as the windows that a model answers. */
 
 import type { Failure } from "../failures";
-import { listed } from "../tables/text";
 
 /** A window's place, in the recording's own time. */
 export interface Span {
@@ -19,27 +18,9 @@ export interface Window extends Span {
   readonly x: Float32Array;
 }
 
-export interface Recording {
-  /**
-   * The windows in their order, several at once. `done` is the share of a file that has been read. Throws `Failure`.
-   */
-  readonly parts: Iterable<Part> | AsyncIterable<Part>;
-  /** Return the remarks on what has been read so far. */
-  readonly listNotes: () => readonly string[];
-  /** The separator of a log's cells, which the file of its answers also gets. */
-  readonly separator?: string;
-}
-
-export interface Part {
-  readonly windows: readonly Window[];
-  readonly done: number | null;
-}
-
 /** Counts the irregularities of a recording. */
 export class Remarks {
   readonly #counts = new Map<string, number>();
-  readonly #places = new Map<string, string[]>();
-  readonly #sentences: string[] = [];
 
   /** `times` is false if it has not occurred, and true for once. */
   count(remark: string, times: number | boolean = 1): void {
@@ -48,24 +29,8 @@ export class Remarks {
     }
   }
 
-  /** Name a place, such as a line, at which a remark has occurred. */
-  locate(remark: string, place: string): void {
-    const places = this.#places.get(remark) ?? [];
-    places.push(place);
-    this.#places.set(remark, places);
-  }
-
-  /** Add a sentence that is complete without a count. */
-  state(sentence: string): void {
-    this.#sentences.push(sentence);
-  }
-
   list(): string[] {
-    const counted = [...this.#counts].map(([remark, count]) => {
-      const places = this.#places.get(remark);
-      return `${remark}: ${count.toLocaleString("en-GB")}${places ? ` (${listed(places)})` : ""}`;
-    });
-    return [...counted.sort(), ...this.#sentences];
+    return [...this.#counts].map(([remark, count]) => `${remark}: ${count.toLocaleString("en-GB")}`).sort();
   }
 }
 
@@ -73,7 +38,8 @@ export class Remarks {
 export const MAX_WAITING_WINDOWS = 32;
 
 /** The windows of a sensor, from their arrival until the model takes them. */
-export class LiveRecording implements Recording {
+export class LiveRecording {
+  /** The windows in their order, several at once. Throws `Failure`. */
   readonly parts = this.#takeParts();
   readonly notes = new Set<string>();
   readonly remarks = new Remarks();
@@ -105,12 +71,12 @@ export class LiveRecording implements Recording {
     return [...this.notes, ...this.remarks.list()];
   }
 
-  async *#takeParts(): AsyncGenerator<Part> {
+  async *#takeParts(): AsyncGenerator<readonly Window[]> {
     while (this.#waiting.length > 0 || !this.signal.aborted) {
       const windows = this.#waiting;
       this.#waiting = [];
       if (windows.length > 0) {
-        yield { windows, done: null };
+        yield windows;
       } else {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;

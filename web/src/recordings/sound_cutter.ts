@@ -4,15 +4,13 @@
 
 import { number } from "../checks";
 import { type Read, record } from "../console/readers";
-import { concatenate, type Part, type Window } from "./recording";
+import { concatenate, type Window } from "./recording";
 import { Resampler } from "./sound_resampling";
 
 /** A sound of up to this many windows is a clip. */
 export const CLIP_WINDOWS = 2;
 /** A clip's loudest window starts at a multiple of this many samples. */
 const STEP = 160;
-/** The windows of a file that are answered at once. */
-const PART = 12;
 
 export const SoundSettings = record({ rate: number, window: number, hop: number });
 export type SoundSettings = Read<typeof SoundSettings>;
@@ -64,16 +62,6 @@ export class SoundCutter {
     [this.#next, this.#covered] = [start + hop, start + window];
     const x = this.#held.subarray(start - this.#count).slice(0, window);
     return { start: start / rate, end: this.#covered / rate, x };
-  }
-}
-
-/** Yield the windows of a whole sound. */
-export function* cutSound(settings: SoundSettings, samples: Float32Array, rate: number): Generator<Part> {
-  const [cutter, step] = [new SoundCutter(settings, rate), Math.ceil((PART * settings.hop * rate) / settings.rate)];
-  for (let begin = 0; begin < samples.length; begin += step) {
-    const windows = cutter.feed(samples.subarray(begin, begin + step));
-    const done = Math.min(1, (begin + step) / samples.length);
-    yield { windows: done < 1 ? windows : [...windows, ...cutter.finish()], done };
   }
 }
 

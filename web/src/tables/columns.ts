@@ -1,17 +1,13 @@
 /**
- * Encodes a table's columns as a model's inputs, like `edgetrain/inputs/tables/columns.py` (golden vectors
- * compare them).
+ * Encodes a typed row as a model's inputs, like `edgetrain/inputs/tables/columns.py` (golden vectors compare them).
  */
 
 import { type Fields, fields, flag, list, number, text, Unexpected } from "../checks";
-import { inputFailure } from "../failures";
-import { DAY, YEAR } from "./dates";
-import type { Table } from "./table";
-import { Cells, type DateRule, type NumberRule, type Values } from "./values";
+import { Cell, type NumberRule, type TypedRow } from "./typed_row";
 import { hashWords } from "./words";
 
-/** The most hashed inputs of all rows: 512 MiB. */
-const MAX_TEXT_INPUTS = 2 ** 27;
+const DAY = 86_400;
+const YEAR = 365.2425 * DAY;
 
 /** Parts of a date that repeat, and their length in seconds. Each becomes a sine and a cosine. */
 const CYCLES: ReadonlyMap<string, number> = new Map([
@@ -22,9 +18,9 @@ const CYCLES: ReadonlyMap<string, number> = new Map([
 
 /** With `gaps`, a further input is 1 for a gap. */
 type Column = { readonly name: string; readonly gaps: boolean } & (
-  | ({ readonly kind: "number"; readonly unit: string } & NumberRule)
-  | { readonly kind: "category"; readonly values: readonly string[]; readonly hasRare: boolean }
-  | ({ readonly kind: "date"; readonly mean: number } & DateRule)
+  | ({ readonly kind: "number"; readonly deviation: number } & NumberRule)
+  | { readonly kind: "category"; readonly values: readonly string[] }
+  | { readonly kind: "date"; readonly mean: number; readonly parts: readonly string[] }
   | { readonly kind: "text"; readonly buckets: number }
 );
 
@@ -38,14 +34,13 @@ export interface Columns {
 export function parseColumns(value: unknown): Columns {
   const found = fields(value, "table_columns");
   const notations = list(found["notations"] ?? [], "notations");
-  const withRare = list(found["with_rare"] ?? [], "with_rare");
   const columns = list(found["columns"], "columns").map((entry, at) =>
-    parseColumn({ ...fields(entry, "column"), ...fields(notations[at] ?? {}, "notation") }, withRare),
+    parseColumn({ ...fields(entry, "column"), ...fields(notations[at] ?? {}, "notation") }),
   );
   return { columns, missing: list(found["missing"], "missing").map(String) };
 }
 
-function parseColumn({ kind, name, gaps = false, mean = null, ...rest }: Fields, withRare: readonly unknown[]): Column {
+function parseColumn({ kind, name, gaps = false, mean = null, ...rest }: Fields): Column {
   const common = { name: text(name, "name"), gaps: flag(gaps, "gaps") };
   const given = mean === null ? null : number(mean, "mean");
   if (kind === "number") {
@@ -56,16 +51,14 @@ function parseColumn({ kind, name, gaps = false, mean = null, ...rest }: Fields,
     return { ...common, kind, mean: given, deviation, decimal, thousands, unit: String(rest["unit"] ?? "") };
   }
   if (kind === "category") {
-    return { ...common, kind, values: list(rest["values"], "values").map(String), hasRare: withRare.includes(name) };
+    return { ...common, kind, values: list(rest["values"], "values").map(String) };
   }
   if (kind === "text") {
     return { ...common, kind, buckets: number(rest["buckets"], "buckets") };
   }
   const parts = kind === "date" ? list(rest["parts"], "parts").map(String) : [];
   if (kind === "date" && parts.every((part) => part === "year" || CYCLES.has(part))) {
-    const dayFirst = rest["day_first"] === undefined ? null : flag(rest["day_first"], "day_first");
-    const zone = rest["zone"] === undefined ? null : text(rest["zone"], "zone");
-    return { ...common, kind, parts, mean: given ?? 0, dayFirst, zone };
+    return { ...common, kind, parts, mean: given ?? 0 };
   }
   throw new Unexpected(`the encoding of ${common.name} is not supported`);
 }
@@ -79,30 +72,23 @@ function widthOf(column: Column): number {
   return (column.kind === "category" ? column.values.length : dates) + Number(column.gaps);
 }
 
-/** Return the examples, one after the other, and remarks about the cells. Throws `Failure`. */
-export function encode({ columns, missing }: Columns, table: Table): { x: Float32Array; notes: string[] } {
-  const width = columns.reduce((sum, column) => sum + widthOf(column), 0);
-  const most = Math.floor(MAX_TEXT_INPUTS / width);
-  if (table.rows.length > most && columns.some(({ kind }) => kind === "text")) {
-    throw inputFailure(`the file has ${table.rows.length} rows of text: expected at most ${most}; divide it`);
-  }
-  const x = new Float32Array(table.rows.length * width);
+/** Return the example, and remarks about the cells. Throws `Failure`. */
+export function encode({ columns, missing }: Columns, row: TypedRow): { x: Float32Array; notes: string[] } {
+  const x = new Float32Array(columns.reduce((sum, column) => sum + widthOf(column), 0));
   const notes: string[] = [];
   let begin = 0;
   for (const column of columns) {
-    const cells = new Cells(table, column.name, missing, column.kind === "number" ? column.unit : "");
-    const values = readValues(column, cells);
+    const cell = new Cell(row, column.name, missing);
+    const value = readValue(column, cell);
     const end = begin + widthOf(column);
-    for (const [row, cell] of cells.cells.entries()) {
-      const value = values.get(cell) ?? Number.NaN;
-      writeInputs(column, cell, value, x, row * width + begin);
-      if (column.gaps) {
-        x[row * width + end - 1] = Number(Number.isNaN(value));
-      }
-    }
-    notes.push(...cells.notes);
-    if (!column.gaps && column.kind !== "text" && [...values.values()].some(Number.isNaN)) {
+    writeInputs(column, cell.text, value, x, begin);
+    if (column.gaps) {
+      x[end - 1] = Number(Number.isNaN(value));
+    } else if (column.kind !== "text" && Number.isNaN(value)) {
       notes.push(`Gaps in ${column.name} are filled, but the task has no input that marks them`);
+    }
+    if (column.kind === "category" && value < 0) {
+      notes.push(`Categories of ${column.name} that the task does not know count as none of its own (${cell.text})`);
     }
     begin = end;
   }
@@ -124,16 +110,17 @@ export function summarizeRow({ columns }: Columns, x: Float32Array): [string, nu
   return found;
 }
 
-function readValues(column: Column, cells: Cells): Values {
+/** Return NaN for a gap. */
+function readValue(column: Column, cell: Cell): number {
   switch (column.kind) {
     case "number":
-      return cells.numbers(column);
+      return cell.readNumber(column);
     case "category":
-      return cells.categories(column.values, column.hasRare);
+      return cell.readCategory(column.values);
     case "date":
-      return cells.seconds(column);
+      return cell.readSeconds();
     case "text":
-      return cells.texts();
+      return cell.isGap ? Number.NaN : 0;
   }
 }
 

@@ -2,7 +2,6 @@
  * Splits free text into tokens and hashes them, like `edgetrain/inputs/tables/words.py` (golden vectors compare them).
  */
 
-import { textOf } from "./cells";
 import { plain } from "./text";
 
 const UNSPACED =
@@ -13,12 +12,25 @@ const TOKEN = new RegExp(`${IN_WORD}(?:${IN_WORD}|\\p{M})*|([\\p{L}\\p{N}]\\p{M}
 const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d+)?$/;
 /** The beginning of a word, which its inflected forms share. */
 const STEM = /^.{4}/u;
+/** Significant digits of a number that is a whole text. */
+const DIGITS = 15;
 const UTF8 = new TextEncoder();
 
 /** Return the buckets of the tokens in a cell that has no surrounding spaces. */
 export function hashWords(cell: string, buckets: number): Set<number> {
   const text = NUMBER.test(cell) && Number.isFinite(Number(cell)) ? textOf(Number(cell) + 0) : cell;
   return new Set(Array.from(splitWords(text), (token) => crc32(UTF8.encode(token)) % buckets));
+}
+
+/** Format a number as Python's `f"{value:.15g}"`, which rounds halves to even. */
+function textOf(value: number): string {
+  const [, kept, power] = /^(-?\d\.\d{13}[02468])50*(e.*)$/.exec(value.toExponential(100)) ?? [];
+  const rounded = Number(kept === undefined ? value.toExponential(DIGITS - 1) : kept + power);
+  const [digits, exponent] = rounded.toExponential().split("e") as [string, string];
+  if (Number(exponent) < -4 || Number(exponent) >= DIGITS) {
+    return `${digits}e${exponent[0]}${exponent.slice(1).padStart(2, "0")}`;
+  }
+  return Object.is(value, -0) ? "-0" : String(rounded);
 }
 
 function* splitWords(written: string): Generator<string> {

@@ -12,6 +12,8 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.base import optional
+from edgetrain.contracts.prediction_files import SentFile
 from edgetrain.contracts.predictions import ModelInterface, Takes
 from edgetrain.contracts.reading import ReadingQuery
 from edgetrain.contracts.tasks import Kind
@@ -61,6 +63,20 @@ class PredictionRequest(Contract):
     )
 
 
+class FilePieceQuery(SentFile):
+    """`POST /prediction-files/{file}`."""
+
+    offset: int = Field(
+        default=0, ge=0, le=limits.PREDICTION_FILE_BYTES, description="The position of the piece's first byte"
+    )
+
+
+class FileAnswersQuery(Contract):
+    """`GET /prediction-files/{file}`."""
+
+    part: int = Field(default=0, ge=0, le=limits.PREDICTION_FILE_ANSWERS, description="Counted from 0")
+
+
 class ServedTaskQuery(Contract):
     """`GET /predictions/{task}`."""
 
@@ -97,4 +113,7 @@ class ServedTask(ModelInterface):
     version: int = Field(description="The live version.")
     ignored: tuple[str, ...] = Field(
         default=(), exclude_if=lambda names: not names, description="Columns that the task leaves out on purpose."
+    )
+    not_in_browser: Literal["closed", "onnx"] | None = optional(
+        "Why the caller's browser cannot run the version: the caller may not download it, or it is an ONNX file."
     )

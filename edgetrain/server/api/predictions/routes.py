@@ -12,6 +12,9 @@ is one that is cut from a log or a sound.
 from typing import Final
 
 from edgetrain import limits
+from edgetrain.common import key_patterns
+from edgetrain.common.grants import Access, Objects
+from edgetrain.contracts.prediction_files import FileAnswers
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.contracts.scopes import PERSON
 from edgetrain.server.api import samples
@@ -21,10 +24,12 @@ from edgetrain.server.api.routes.base import (
     CHANGES_NOTHING,
     OF_ENDPOINT,
     OF_TASK,
+    RUNS,
     STORED,
     ApiRoute,
     Examples,
     Function,
+    Records,
     Reply,
     with_etag,
 )
@@ -32,6 +37,19 @@ from edgetrain.server.api.routes.base import (
 #: `PERSON` is the scope that the token of every signed-in person has, and that of a machine user never.
 PREDICTORS: Final = ("predict", PERSON, "admin")
 FOR_PREDICTORS: Final = "For everyone who has signed in, and machine users with the scope `predict` or `admin`."
+
+_FILES: Final = (key_patterns.PREDICTION_FILES,)
+#: The grants in RunsBucket of the two functions that handle files for predictions.
+KEEPS_FILES: Final = Objects(reads=_FILES, writes=_FILES, lists_versions=_FILES, deletes_versions=_FILES)
+PREDICTION_FILES: Final = Function(
+    name="PredictionFiles",
+    access=Access(runs=KEEPS_FILES),
+    variables=(RUNS, "ANSWER_FILE"),
+    rate=limits.PREDICTION_RATE,
+    burst=limits.PREDICTION_BURST,
+    starts_answering=True,
+)
+OWN_FILE: Final = Records(why_not="it concerns only the caller's own file, which is not kept")
 
 ROUTES: Final[dict[str, ApiRoute]] = {
     # Both GET routes share the Lambda function `GET_LABELS` with the route for a model's labels. The arguments of
@@ -106,5 +124,54 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             memory_mb=limits.LAMBDA_VCPU_MB,
             endpoints="invokes",
         ),
+    ),
+    "SendFilePiece": ApiRoute(
+        "POST /prediction-files/{file}",
+        "predictions",
+        "Send a piece of a file for predictions",
+        {204: Reply("The piece is stored. After the last one, the live version begins to answer")},
+        ("input_invalid", "input_too_large", "input_type", "prediction_file_not_found", *STORED),
+        f"The file is read as by `edgetrain predict`, and may have {limits.PREDICTION_FILE_BYTES} bytes. "
+        f"Send its pieces in their order, each of at most {limits.PREDICTION_BYTES} bytes, and with the same query "
+        f"except for `offset`. A piece may be repeated. The file is deleted as soon as it is whole. {FOR_PREDICTORS}",
+        PREDICTORS,
+        query=messages.FilePieceQuery,
+        files=("application/octet-stream",),
+        records=OWN_FILE,
+        function=PREDICTION_FILES,
+    ),
+    "GetFileAnswers": ApiRoute(
+        "GET /prediction-files/{file}",
+        "predictions",
+        "A part of a file's answers",
+        {
+            200: Reply(
+                "The answers, in their order",
+                FileAnswers,
+                example={**next(iter(samples.ANSWERS.values())), "version": 1, "is_last": True},
+            ),
+            202: Reply("This part is not ready yet: ask again"),
+        },
+        (
+            *("input_invalid", "input_too_large", "input_type", "prediction_file_not_found", "version_changed"),
+            *OF_TASK,
+            *OF_ENDPOINT,
+        ),
+        "Only its sender gets them. Ask for one part after the other, until `is_last`. "
+        "An error refuses the whole file, also after earlier parts.",
+        PREDICTORS,
+        query=messages.FileAnswersQuery,
+        function=PREDICTION_FILES,
+    ),
+    "DeletePredictionFile": ApiRoute(
+        "POST /prediction-files/{file}/delete",
+        "predictions",
+        "Delete a file and its answers",
+        {204: Reply("Nothing of the file is stored, and the work on it ends")},
+        ("prediction_file_not_found", *STORED),
+        "Without this request, they are deleted within two hours.",
+        PREDICTORS,
+        records=OWN_FILE,
+        function=PREDICTION_FILES,
     ),
 }

@@ -8,14 +8,16 @@ Both routes read only the published descriptions of the versions, and call no en
 `lambdas/api/get_labels/`.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final
 
+from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.models.inference.interfaces import list_ignored_columns
+from edgetrain.server.api.callers import is_operator
 from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters, read_query
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
 from edgetrain.server.api.models.get_latest_model import unless_unchanged
@@ -52,8 +54,15 @@ def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | N
     return Response(200, ServedTasks(tasks=tuple(tasks)), {"Cache-Control": REVALIDATE})
 
 
-def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | None], request: Request) -> Response:
+def get_served_task(
+    catalogue: Catalogue,
+    first_versions: Mapping[str, int | None],
+    is_open: Callable[[Manifest], bool],
+    request: Request,
+) -> Response:
     """Return the input and the answers of a task's live version, or 304 if the caller has them.
+
+    `is_open` returns whether everybody may download a version.
 
     Raises:
         RequestRefused: the task has no live version, or its first one has not been registered;
@@ -80,6 +89,11 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
             f"version {version} of task {task} decides by thresholds, which this page is too old for: reload the page",
             code="parameter_invalid",
         )
+    spec = catalogue.description(task, version)
+    if isinstance(spec, TaskSpec) and spec.trainer is not None:
+        served = served.model_copy(update={"not_in_browser": "onnx"})
+    elif not is_operator(request, "release") and not is_open(catalogue.manifest(task, version)):
+        served = served.model_copy(update={"not_in_browser": "closed"})
     return unless_unchanged(request, served.model_dump_json().encode())
 
 

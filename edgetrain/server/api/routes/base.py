@@ -93,6 +93,8 @@ class Function:
     asks_keeper: bool = False
     reads_quota: bool = False
     wakes_sites: bool = False
+    #: Whether it may invoke AnswerFile, which answers a file for predictions.
+    starts_answering: bool = False
     #: Whether X-Ray traces its calls. False if idle devices call it, because their many traces would cost money.
     is_traced: bool = True
 

@@ -30,7 +30,7 @@ ADA = {**OPERATOR, "username": "ada", "client_id": "web"}
 NOT_RECORDED = {
     *("MakePredictions", "DetectObjects", "PlanRun", "SendFeedback", "AddDeviceFeedback", "AddDeviceReport"),
     *("AddHeartbeat", "AddHeartbeatByDevice", "AddUpdate", "AddUpdateByDevice", "AddEvaluation"),
-    *("AddSiteAnswer", "DeclareSite"),
+    *("AddSiteAnswer", "DeclareSite", "SendFilePiece", "DeletePredictionFile"),
 }
 
 
