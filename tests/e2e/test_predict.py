@@ -45,8 +45,9 @@ def test_a_form(phone, watch, where):
     page.type({**ROW, "Age": "1,234"})
     expect(page.field("Age")).to_have_accessible_description(re.compile("may be 1.234 or 1234"))
     page.type({"Age": "old"})
+    example = " such as 1250.5" if where == "this device" else ""
     expect(page.field("Age")).to_have_accessible_description(
-        "A number The model cannot read this: Age is 'old': expected a number."
+        f"A number The model cannot read this: Age is 'old': expected a number{example}."
     )
     expect(page.field("Age")).to_be_focused()
     look_at(page, "refused")

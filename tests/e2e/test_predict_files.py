@@ -13,7 +13,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.sdk.cloud.ticks import invoke_tick
-from tests.helpers.browser.interruptions import at_every_step, cut_network, reload
+from tests.helpers.browser.interruptions import at_every_step, cut_network, expire_session, reload
 from tests.helpers.browser.predict_page import NOW, VERSIONS, list_stored_files, look_at, phone, served, serving
 from tests.helpers.browser.views import axe
 from tests.helpers.meters import make_meter
@@ -121,25 +121,28 @@ def test_a_meter_with_unix_times_shows_dates_and_its_change(phone, tmp_path):
     page = phone("usage")
     page.choose(file)
     wanted = check_answers(page, "usage", file).values.ravel()
+    assert 0.01 < wanted[-1] - wanted[-2] < 0.1
     rows = page.answers.first.get_by_role("row")
-    expect(rows.nth(1)).to_have_text(f"2025-01-03 01:00 UTCkwh: {wanted[-1]:,.2f}".rstrip("0").rstrip("."))
+    expect(rows.nth(1)).to_have_text(f"2025-01-03 01:00 UTCkwh: {wanted[-1]:.3f}")
     look_at(page, "meter")
 
 
 def test_a_monthly_forecast_is_described_in_months(site, phone):
     files = {file.name: file.read_bytes() for file in (VERSIONS / "usage").iterdir()}
     spec = json.loads(files[keys.SPEC_FILE])
-    spec["preprocessing"][INPUT_KIND] |= {"rate": 1 / 2_629_746, "steps": "months"}
+    spec["preprocessing"][INPUT_KIND] |= {"rate": 1 / 2_629_746, "steps": "months", "version": 2}
     with serving(site, {"monthly": files | {keys.SPEC_FILE: json.dumps(spec).encode()}}):
         words = "at least 2 years, in steps of 1 month. From then on, each row gets a forecast of kwh 2 months ahead."
         expect(phone("monthly").page.get_by_text(words)).to_be_visible()
 
 
 @at_every_step(STEPS)
-def test_an_interrupted_file(site, phone, watch, tmp_path, step, interrupt):
+def test_an_interrupted_file(site, phone, watch, tokens_of, tmp_path, step, interrupt):
     """A lost network only delays the answers. After another interruption, the page shows none until it is asked."""
     file = write_pumps(tmp_path / "pumps.csv", 30, padding=40_000)
     page = phone("pumps")
+    if interrupt is expire_session:
+        tokens_of.cache_clear()  # the page revokes the refresh token that later tests would share
     held = []
     page.page.route(re.compile(f"prediction-files.*{STEPS[step]}"), lambda route: held.append(route), times=1)
     watch.expect("net::ERR_FAILED")

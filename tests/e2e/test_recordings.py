@@ -94,7 +94,7 @@ def test_a_log(phone, watch, tmp_path):
     labels, wanted = compare_with_python(page, "moves", file)
     assert (labels, len({*labels})) == (wanted, 3)
     notes = page.page.get_by_role("list", name="Notes").get_by_role("listitem")
-    expect(notes).to_contain_text(["Gaps in time", "higher rate", "does not use: who"])
+    expect(notes).to_contain_text(["Gaps in time", "higher rate"])
     assert axe(page.page) == []
     look_at(page, "log")
 

@@ -183,5 +183,5 @@ def _too_large(reason: str) -> InputInvalid:
 def _name_option(name: str, value: str) -> str:
     """Return what a message calls an option. For one that a sender cannot set, it names the command."""
     if name in OPTIONS:
-        return f"{OPTIONS[name]} {value}".rstrip()
+        return f"a choice of {OPTIONS[name]}" + (value and f": {value}")
     return f"the command edgetrain predict {as_flag(name, value)}"

@@ -89,10 +89,12 @@ def serving(site, tasks):
             task=task, version=1, manifest_sha256=hashlib.sha256(written).hexdigest(), promoted_at=NOW
         )
         models.put(keys.served_pointer(task), pointer.model_dump_json().encode())
-    yield
-    s3 = site.api.cloud.connection.client("s3")
-    for key in [key for task in tasks for key in models.keys(keys.models_prefix(task))]:
-        s3.delete_object(Bucket=site.api.outputs.models_bucket, Key=key)
+    try:
+        yield
+    finally:
+        s3 = site.api.cloud.connection.client("s3")
+        for key in [key for task in tasks for key in models.keys(keys.models_prefix(task))]:
+            s3.delete_object(Bucket=site.api.outputs.models_bucket, Key=key)
 
 
 @pytest.fixture

@@ -159,7 +159,7 @@ def test_an_invalid_piece_is_refused_before_anything_is_stored(service, body, qu
     ("body", "query", "code", "words"),
     [
         (TABLE + b"warm;A;;Bo\n", {}, "input_invalid", "new.csv, line 10: Heat is 'warm'"),
-        (b'Heat,Line,Age\n"1,250",A,1\n', {}, "input_invalid", "or the decimal mark point or comma"),
+        (b'Heat,Line,Age\n"1,250",A,1\n', {}, "input_invalid", "a choice of the decimal mark: point or comma"),
         (TABLE, {"rate": 5}, "input_invalid", "the rate has no effect on new.csv"),
         (TABLE, {"task": "other"}, "task_not_found", "no version of task other"),
     ],
