@@ -92,7 +92,7 @@ def source() -> str:
 
 def predictions_source() -> str:
     """Return the content of `PREDICTIONS`."""
-    return PREDICTIONS_HEADER + _declarations({"predictions"}, set())
+    return PREDICTIONS_HEADER + _declarations({"predictions", "files"}, set())
 
 
 def _declarations(tags: set[str], operations: set[str]) -> str:

@@ -4,6 +4,7 @@ npm's `openapi-to-postmanv2` converts the document. This program adds stable ids
 (`{{token}}`, from `edgetrain token NAME`), and tests of each answer, which `newman` runs. It leaves out the routes of
 devices, whose tokens are signed by the device's own key, and those of rounds, whose tickets are for one client and one
 use. It also leaves out those of operators: a run of the whole collection should not roll out a version or revoke a key.
+Those for large files need the user's own file.
 """
 
 import json
@@ -30,7 +31,7 @@ OPTIONS: Final = {
 #: The converter invents missing examples: with this seed, always the same ones.
 SEEDED: Final = "data:text/javascript," + quote("let s=1;Math.random=()=>(s=(s*16807)%2147483647)/2147483647")
 #: The folder of a tag is called like the tag.
-LEFT_OUT: Final = ("devices", "rounds", "releases", "fleet")
+LEFT_OUT: Final = ("files", "devices", "rounds", "releases", "fleet")
 #: Names of the members that hold an id.
 IDS: Final = ("id", "_postman_id")
 NAMESPACE: Final = uuid.uuid5(uuid.NAMESPACE_URL, "edgetrain/postman")

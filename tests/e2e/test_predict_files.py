@@ -124,6 +124,7 @@ def test_a_meter_with_unix_times_shows_dates_and_its_change(phone, tmp_path):
     assert 0.01 < wanted[-1] - wanted[-2] < 0.1
     rows = page.answers.first.get_by_role("row")
     expect(rows.nth(1)).to_have_text(f"2025-01-03 01:00 UTCkwh: {wanted[-1]:.3f}")
+    expect(page.switch).to_be_disabled()  # no sensor gives a forecast's log
     look_at(page, "meter")
 
 

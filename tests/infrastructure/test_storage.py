@@ -99,6 +99,9 @@ def test_an_upgrade_replaces_nothing_and_lets_no_more_objects_expire(aws: Assemb
                 rules[:] = [rule for rule in rules if rule.get("Id") != "NoncurrentVersions"]
                 for rule in rules:
                     rule.pop("NoncurrentVersionExpiration", None)
+            if name.startswith("RunsBucketF"):  # no earlier release has stored anything below this prefix
+                rules = properties["LifecycleConfiguration"]["Rules"]
+                rules[:] = [rule for rule in rules if rule.get("Prefix") != "predictions/"]
             assert properties == was, name
     assert not [name for name in aws.resources(FEDERATED, "AWS::Lambda::Function") if "Expire" in name]
 

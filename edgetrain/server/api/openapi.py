@@ -32,6 +32,7 @@ SERVER: Final = "../api"
 SCOPES: Final = {scopes.written(scope): about for scope, about in scopes.SCOPES.items()}
 TAGS: Final = {
     "predictions": "Answers of any served task (docs/predictions.md)",
+    "files": "Answers for a large file, which is sent in pieces (docs/api.md)",
     "detections": "Object detection",
     "feedback": "Corrected images for training",
     "models": "Published versions",

@@ -23,6 +23,7 @@ from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.option_words import as_flag, worded
 from edgetrain.common.text.printable import cut_long_lists
 from edgetrain.contracts import ServedPointer
+from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.contracts.prediction_files import FileRefusal, SentFile
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy, UsageError
 from edgetrain.inputs.bounds import MAX_NON_ROW_LINES, count_lines
@@ -31,7 +32,7 @@ from edgetrain.inputs.refusals import TOO_LARGE
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, read_input_file, takes_option
-from edgetrain.server.state.central.endpoints import PRETRAINED_TASK, SageMakerEndpoints, not_promoted
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints, not_promoted
 from edgetrain.server.state.central.prediction_files import PredictionFile
 from edgetrain.server.state.central.served_model import OtherVersion, ServedModel, find_description
 from edgetrain.storage.base import ObjectStore, find_record

@@ -1,4 +1,7 @@
-"""The routes below /prediction-files: `edgetrain.server.api.predictions.prediction_files`."""
+"""Routes POST /prediction-files/{file}, GET /prediction-files/{file} and POST /prediction-files/{file}/delete.
+
+They are answered by `edgetrain.server.api.predictions.prediction_files`.
+"""
 
 import time
 from functools import partial

@@ -36,7 +36,10 @@ from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_
 from tests.helpers.fakes.devices import Deployment
 from tests.helpers.fakes.feedback import IMAGE, waiting_feedback
 
-WITH_BODY = [key for key, operation in OPERATIONS.items() if "requestBody" in operation]
+#: The routes that take JSON. Any bytes are a valid piece of a file.
+WITH_BODY = [
+    key for key, one in OPERATIONS.items() if "application/json" in one.get("requestBody", {}).get("content", ())
+]
 
 
 @contextmanager

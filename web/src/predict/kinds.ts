@@ -3,6 +3,7 @@
 import { toBase64 } from "../base64";
 import type { Screen } from "../console/screen";
 import type { Stage } from "../page/stage";
+import { LogSettings } from "../recordings/log_settings";
 import { SoundSettings } from "../recordings/sound_cutter";
 import { writeWav } from "../recordings/wav";
 import { imageInput } from "./image_input";
@@ -22,6 +23,8 @@ interface InputContext {
 export interface InputKind {
   readonly makeInput: (context: InputContext) => { readonly element: HTMLElement; readonly stage?: Stage };
   readonly makeSample: (task: ServedTask) => SampleBody;
+  /** Return whether nothing that a phone produces itself fits the model. */
+  readonly takesOnlyFiles?: (task: ServedTask) => boolean;
   /** Return an example as the service gets it, if that is not the list of its numbers. */
   readonly writeInstance?: (task: ServedTask, example: Float32Array) => unknown;
 }
@@ -43,6 +46,7 @@ export const INPUT_KINDS: ReadonlyMap<string, InputKind> = new Map(
     logs: {
       makeInput: ({ task, give, again }) => ({ element: makeLogInput(task, give, again) }),
       makeSample: () => sendFile("text/csv", "recording.csv"),
+      takesOnlyFiles: ({ input }) => LogSettings(input, "input").ahead > 0,
     },
     audio: {
       makeInput: ({ task, give }) => ({ element: makeSoundInput(task, give) }),

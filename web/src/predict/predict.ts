@@ -34,6 +34,8 @@ import { Timeline } from "./timeline";
 const ON_DEVICE = "edgetrain.predict-on-device";
 const STAYS = "Your input is not sent. The model is downloaded once.";
 const IS_SENT = "Your input is sent to the service. Switch this on to keep it in this browser.";
+const ONLY_FILES =
+  "This model takes only files. To keep one private, use the command edgetrain predict. Otherwise the service reads it.";
 const STARTING = "An idle service may need half a minute to start.";
 const BEFORE = "The answer will appear here.";
 /** The failures that are shown at the input's own control. */
@@ -137,7 +139,7 @@ class Trial {
   constructor(
     private readonly screen: Screen,
     private readonly task: ServedTask,
-    kind: InputKind,
+    private readonly kind: InputKind,
   ) {
     const give = (given: Given | null) => {
       this.#given = given;
@@ -179,10 +181,13 @@ class Trial {
     this.#device = null;
   }
 
-  /** Why this version cannot run in the browser, if that is known before its download. */
-  get #obstacle(): Failure | null {
-    const reason = this.task.not_in_browser;
-    return reason && new Failure(`model-${reason}`);
+  /** Why nothing can be answered on this device, if that is known before the model's download. */
+  get #obstacle(): string | null {
+    const { task } = this;
+    if (task.not_in_browser !== null) {
+      return messageFor(new Failure(`model-${task.not_in_browser}`)).text;
+    }
+    return this.kind.takesOnlyFiles?.(task) ? ONLY_FILES : null;
   }
 
   #refresh(): void {
@@ -199,7 +204,7 @@ class Trial {
     if (obstacle === null) {
       return checked ? STAYS : IS_SENT;
     }
-    return `${messageFor(obstacle).text} ${checked ? "Switch this off to send your input there." : "Your input is sent there."}`;
+    return `${obstacle} ${checked ? "Switch this off to send your input there." : "Your input is sent there."}`;
   }
 
   /** Answer the last input. A refusal is shown at its field; other failures are thrown. */

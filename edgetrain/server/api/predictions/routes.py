@@ -127,7 +127,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "SendFilePiece": ApiRoute(
         "POST /prediction-files/{file}",
-        "predictions",
+        "files",
         "Send a piece of a file for predictions",
         {204: Reply("The piece is stored. After the last one, the live version begins to answer")},
         ("input_invalid", "input_too_large", "input_type", "prediction_file_not_found", *STORED),
@@ -142,7 +142,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "GetFileAnswers": ApiRoute(
         "GET /prediction-files/{file}",
-        "predictions",
+        "files",
         "A part of a file's answers",
         {
             200: Reply(
@@ -165,7 +165,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "DeletePredictionFile": ApiRoute(
         "POST /prediction-files/{file}/delete",
-        "predictions",
+        "files",
         "Delete a file and its answers",
         {204: Reply("Nothing of the file is stored, and the work on it ends")},
         ("prediction_file_not_found", *STORED),

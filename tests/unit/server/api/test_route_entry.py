@@ -43,6 +43,8 @@ CONTRIBUTIONS = [
 ]
 #: test_site_events.py uses these in sequence.
 SITES = [path for path in EVENTS if "site" in path.stem]
+#: Of the routes that answer without a body.
+STATUSES = {"send_file_piece": 204, "get_file_answers": 202, "delete_prediction_file": 204}
 
 
 def test_every_route_has_its_golden_event_and_its_handler() -> None:
@@ -62,8 +64,10 @@ def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     if "run" in event.get("pathParameters", {}):
         arn = api.federation.executions.start(event["pathParameters"]["run"], '{"task": "digits"}')
         PlayedRun.begin(api.federation, str(arn), {"task": "digits"})
+    if path.stem == "get_file_answers":
+        api.play(json.loads(path.with_stem("send_file_piece").read_text()))
     answer = api.play(event)
-    assert answer.status == 200
+    assert answer.status == STATUSES.get(path.stem, 200)
     assert answer.headers["X-Content-Type-Options"] == "nosniff"
     about = find_handler(FOLDERS[path.stem]).read_text().partition("\n")[0]
     assert about.startswith('"""Route')
@@ -217,6 +221,7 @@ def modules_of(names: list[str]) -> set[str]:
         "API_URL": "https://api.example",
         "OPERATOR_ACCOUNT": "123456789012",
         "SHARED_ENDPOINT": "s",
+        "ANSWER_FILE": "a",
         "PYTHONPATH": str(ROOT),
     }
     paths = [str(find_handler(name)) for name in names]
