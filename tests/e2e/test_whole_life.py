@@ -19,7 +19,7 @@ from edgetrain.models.detection.anchors import ssd_anchors
 from edgetrain.models.detection.centres import read_answer
 from edgetrain.models.detection.detections import detections_of
 from edgetrain.models.inference.predictor import Predictor
-from tests.helpers.browser.predict_page import PLACES, PredictPage
+from tests.helpers.browser.predict_page import PredictPage, look_at
 from tests.helpers.browser.site import SCREENS
 from tests.helpers.browser.trained_cases import CASES
 from tests.helpers.fakes.site_data import real
@@ -127,12 +127,22 @@ def by_device(device, name, files, folder):
     return map(json.loads, printed.splitlines())
 
 
+def type_on_device(page, file, row):
+    """Type a row of a table into the form, and let the device answer it."""
+    cells = pd.read_csv(file, dtype=str, keep_default_na=False).iloc[row]
+    page.run_on("this device")
+    page.type({name: text for name, text in cells.items() if page.field(name).count()})
+    page.answered("Answered by version 1 on this device")
+
+
 def check_browser(page, files, labels, expected):
     """Compare the saved probabilities, or the boxes that are drawn."""
     if files[0].suffix == ".csv":
         page.choose(files[0])
-        page.answered("rows.csv answered by version 1 on this device")
+        page.answered("rows.csv answered by version 1 on the service")
         np.testing.assert_allclose(page.numbers(len(labels)), expected, atol=CLOSE)
+        type_on_device(page, files[0], 0)
+        np.testing.assert_allclose(page.numbers(len(labels)), expected[:1], atol=CLOSE)
         return
     for file, right in zip(files, expected, strict=True):
         page.page.reload()
@@ -174,7 +184,6 @@ def test_every_entrance_gives_the_answers_of_keras(site, see, deployment, token,
         for answer, right in zip(answers, expected, strict=True):
             np.testing.assert_allclose(answer, right, atol=CLOSE, err_msg=entrance)
     page = PredictPage(see(**SCREENS["phone"]).page, site.url, name)
-    page.run_on("this device")
     check_browser(page, case.files[:6], labels, expected if len(case.files) == 1 else expected[:6])
 
 
@@ -203,11 +212,17 @@ def test_a_house_at_latitude_0_gets_its_note_at_every_entrance(
     ):
         assert re.search(f"{re.escape(remark)}: .*new.csv, line 3", command(*words, stream="stderr"))
     page = PredictPage(see(**SCREENS["phone"]).page, site.url, "houses")
-    for where in PLACES:
-        page.run_on(where)
-        page.choose(file)
-        page.answered(f"new.csv answered by version 1 on {where}")
-        expect(page.page.get_by_role("list", name="Notes")).to_contain_text(f"{remark}: line 3.")
+    notes = page.page.get_by_role("list", name="Notes")
+    page.press("Fill in a sample")
+    page.press("Predict")
+    page.answered("Answered by version 1 on the service")
+    assert known["price"].quantile(0.1) < page.numbers(1)[0][0] < known["price"].quantile(0.9)
+    expect(notes).to_have_count(0)
+    look_at(page, "sample")
+    page.choose(file)
+    expect(notes).to_contain_text(f"{remark}: new.csv, line 3.")
+    type_on_device(page, file, 1)
+    expect(notes).to_contain_text(f"{remark}.")
     deployment.models.download("houses", tmp_path / "model")
     outliers = Predictor(tmp_path / "model").predict(encoded(new, deployment.task("houses").columns)).outliers
     assert sum(one.rows for one in outliers) < len(new) / 200
