@@ -106,7 +106,7 @@ export function rowsInput(task: ServedTask, giveAny: Give, again: () => void): H
     make("div", { className: "actions" }, submit, sample, choose),
     ofForm.element,
     ofFile.element,
-    ...describeFiles(task, `A CSV file or a workbook, with the columns ${listed(names)}.`),
+    ...describeFiles(task, `A CSV file or a workbook with the task's columns (${listed(names)}).`),
     choices,
   );
 }

@@ -35,7 +35,7 @@ const ON_DEVICE = "edgetrain.predict-on-device";
 const STAYS = "Your input is not sent. The model is downloaded once.";
 const IS_SENT = "Your input is sent to the service. Switch this on to keep it in this browser.";
 const ONLY_FILES =
-  "This model takes only files. To keep one private, use the command edgetrain predict. Otherwise the service reads it.";
+  "This model takes only files. To keep one private, use the command edgetrain predict. The service can still answer.";
 const STARTING = "An idle service may need half a minute to start.";
 const BEFORE = "The answer will appear here.";
 /** The failures that are shown at the input's own control. */

@@ -94,7 +94,7 @@ function describeColumns({ time_column: clock, channels, sensors, sensor_column:
   if (sensors.length > 0) {
     return `A CSV file or a workbook with readings of ${listed(channels)}, whose column ${sensor} names each row's sensor.`;
   }
-  return `A CSV file or a workbook, with the columns ${listed([...(clock === null ? [] : [clock]), ...channels])}.`;
+  return `A CSV file or a workbook with the task's columns (${listed([...(clock === null ? [] : [clock]), ...channels])}).`;
 }
 
 function describeAnswers(settings: LogSettings): string {
