@@ -51,6 +51,7 @@ export type FailureKind =
   | "busy"
   | "refused"
   | "input-invalid"
+  | "input-too-large"
   | "input-unknown"
   | "not-served"
   | "version-changed"
@@ -202,6 +203,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(detail ? `The service refused the image: ${sentence(detail)}` : "The service refused the image."),
   "input-invalid": ({ detail }) =>
     plain(detail ? `The model cannot read this: ${sentence(detail)}` : "The model cannot read this."),
+  "input-too-large": ({ detail }) =>
+    plain(detail ? `This is too much for the service: ${sentence(detail)}` : "This is too much for the service."),
   "input-unknown": ({ detail }) =>
     plain(
       `This page does not have the model's kind of input${detail ? ` (${detail})` : ""}. Reload it to get its newest version, or use the command edgetrain predict.`,

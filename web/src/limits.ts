@@ -9,11 +9,10 @@ export const NAME_CHARACTERS = 255;
 /** Maximum number of boxes in a correction. */
 export const MAX_OBJECTS = 256;
 export const PREDICTION_BYTES = 4_000_000;
+export const PREDICTION_FILE_BYTES = 80_000_000;
 
 /** Larger files are refused before they are decoded, which would need too much memory on a phone. */
 export const FILE_BYTES = 80_000_000;
-/** Browsers decode a sound file at once, into 4 bytes for each sample of each channel. This is 15 minutes at 48 kHz. */
-export const SOUND_FILE_SAMPLES = 43_200_000;
 /** A larger model is not downloaded: it would be too slow in a browser, and need too much of a phone's memory. */
 export const MODEL_BYTES = 30_000_000;
 /** Minimum score that is requested from the detectors. The slider only hides detections that were received. */

@@ -111,5 +111,15 @@ export const ServedTask = record({
   heads: optional(listOf(Head)),
   version: number,
   ignored: orElse(listOf(anyText), []),
+  not_in_browser: optional(oneOf("closed", "onnx")),
 });
 export type ServedTask = Read<typeof ServedTask>;
+
+export const FileAnswers = record({
+  predictions: listOf(InstancePrediction),
+  lines: optional(listOf(number)),
+  notes: optional(listOf(anyText)),
+  version: number,
+  is_last: flag,
+});
+export type FileAnswers = Read<typeof FileAnswers>;

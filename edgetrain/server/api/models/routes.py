@@ -48,12 +48,11 @@ OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", 
 # `FIRST_VERSIONS` and `FIRST_LABELS` describe the models that endpoints serve before any promotion.
 GET_LABELS: Final = Function(
     name="GetLabels",
-    variables=(MODELS, "FIRST_VERSIONS", "FIRST_LABELS"),
+    variables=(MODELS, RUNS, "FIRST_VERSIONS", "FIRST_LABELS"),
+    # Manifests, the records of `OPENNESS` and those of runs show whether a version is open.
     access=Access(
-        models=Objects(
-            reads=(patterns.DETECTORS, patterns.VERSION_SPECS, patterns.ONNX_SPECS, patterns.SERVED),
-            lists=(patterns.MODELS,),
-        )
+        models=Objects(reads=(*patterns.INTERFACES, patterns.SERVED, *patterns.OPENNESS), lists=(patterns.MODELS,)),
+        runs=Objects(reads=(patterns.RUN,)),
     ),
 )
 # This function only starts and reads executions of the state machine that promotes
