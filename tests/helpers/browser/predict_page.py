@@ -55,11 +55,11 @@ class PredictPage:
         with self.page.expect_download() as download:
             self.page.get_by_role("button", name="Save as CSV").click()
         text = download.value.path().read_text(encoding="utf-8-sig")
-        return [*csv.reader(io.StringIO(text), delimiter=";" if ";" in text.partition("\n")[0] else ",")]
+        return [*csv.reader(io.StringIO(text))]
 
     def numbers(self, labels: int) -> list[list[float]]:
         """Return the probabilities or predicted numbers of each row or step."""
-        return [[float(cell.replace(",", ".")) for cell in row[-labels:]] for row in self.saved()[1:]]
+        return [[float(cell) for cell in row[-labels:]] for row in self.saved()[1:]]
 
 
 @pytest.fixture(scope="module")
@@ -89,16 +89,19 @@ def serving(site, tasks):
             task=task, version=1, manifest_sha256=hashlib.sha256(written).hexdigest(), promoted_at=NOW
         )
         models.put(keys.served_pointer(task), pointer.model_dump_json().encode())
-    yield
-    s3 = site.api.cloud.connection.client("s3")
-    for key in [key for task in tasks for key in models.keys(keys.models_prefix(task))]:
-        s3.delete_object(Bucket=site.api.outputs.models_bucket, Key=key)
+    try:
+        yield
+    finally:
+        s3 = site.api.cloud.connection.client("s3")
+        for key in [key for task in tasks for key in models.keys(keys.models_prefix(task))]:
+            s3.delete_object(Bucket=site.api.outputs.models_bucket, Key=key)
 
 
 @pytest.fixture
 def phone(site, see, served):
     """Return a function that opens a task. `sent` has the requests that are not a GET."""
-    tab = see(**SCREENS["phone"]).page
+    tested = see(**SCREENS["phone"])
+    tab = tested.page
     sent = []
     tab.context.on("request", lambda request: request.method == "GET" or sent.append(request.url))
 
@@ -106,7 +109,13 @@ def phone(site, see, served):
         return PredictPage(tab, site.url, task)
 
     go.sent = sent
+    go.tested = tested
     return go
+
+
+def list_stored_files(site):
+    """Return the keys that files for predictions have left in the cloud, also those that could be recovered."""
+    return [one.key for one in site.api.cloud.federation.runs.versions(keys.PREDICTIONS_PREFIX)]
 
 
 def look_at(page, name):

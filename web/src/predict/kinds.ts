@@ -3,10 +3,11 @@
 import { toBase64 } from "../base64";
 import type { Screen } from "../console/screen";
 import type { Stage } from "../page/stage";
+import { LogSettings } from "../recordings/log_settings";
 import { SoundSettings } from "../recordings/sound_cutter";
-import { writeWav } from "../recordings/sound_file";
+import { writeWav } from "../recordings/wav";
 import { imageInput } from "./image_input";
-import { arraysInput, type Given, rowsInput } from "./inputs";
+import { arraysInput, type Give, rowsInput } from "./inputs";
 import { makeLogInput, makeSoundInput } from "./recording_inputs";
 import type { ServedTask } from "./responses";
 import { type SampleBody, sendArray, sendFile, sendInstance } from "./samples";
@@ -14,8 +15,7 @@ import { type SampleBody, sendArray, sendFile, sendInstance } from "./samples";
 interface InputContext {
   readonly screen: Screen;
   readonly task: ServedTask;
-  /** Answer this input; with null, clear the answer. */
-  readonly give: (given: Given | null) => void;
+  readonly give: Give;
   /** Read and answer the last input again. */
   readonly again: () => void;
 }
@@ -23,6 +23,8 @@ interface InputContext {
 export interface InputKind {
   readonly makeInput: (context: InputContext) => { readonly element: HTMLElement; readonly stage?: Stage };
   readonly makeSample: (task: ServedTask) => SampleBody;
+  /** Return whether nothing that a phone produces itself fits the model. */
+  readonly takesOnlyFiles?: (task: ServedTask) => boolean;
   /** Return an example as the service gets it, if that is not the list of its numbers. */
   readonly writeInstance?: (task: ServedTask, example: Float32Array) => unknown;
 }
@@ -38,12 +40,13 @@ export const INPUT_KINDS: ReadonlyMap<string, InputKind> = new Map(
       makeSample: sendArray,
     },
     pictures: {
-      makeInput: ({ screen, give }) => imageInput(screen, give, () => give(null)),
+      makeInput: ({ screen, give }) => imageInput(screen, give),
       makeSample: () => sendFile("image/jpeg", "image.jpg"),
     },
     logs: {
       makeInput: ({ task, give, again }) => ({ element: makeLogInput(task, give, again) }),
       makeSample: () => sendFile("text/csv", "recording.csv"),
+      takesOnlyFiles: ({ input }) => LogSettings(input, "input").ahead > 0,
     },
     audio: {
       makeInput: ({ task, give }) => ({ element: makeSoundInput(task, give) }),
