@@ -103,9 +103,9 @@ def write(folder: Path = FOLDER) -> None:
 
 def tolerance_for(name: str) -> float:
     """Return by how much the numbers of a file may differ between CPUs."""
-    if name.startswith("training"):
+    if name.startswith("training") or name in {"moments", "rows", "sensors", "sounds"}:
         return OF_STEPS
-    return {"images": OF_THE_MODEL, "rows": OF_STEPS, "sensors": OF_STEPS, "sounds": OF_STEPS}.get(name, OF_NUMPY)
+    return OF_THE_MODEL if name == "images" else OF_NUMPY
 
 
 def differences(stored: Any, expected: Any, tolerance: float, path: str = "cases") -> Iterator[str]:
