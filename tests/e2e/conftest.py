@@ -196,7 +196,10 @@ def see(site: Site, tokens_of: Callable[[str], str], watch: Watch, new_context: 
         changed: Callable[[dict[str, Any]], None] = lambda _: None, *, person: str = site.person, **options: Any
     ) -> TestedPage:
         kept = json.loads(tokens_of(person))
-        fresh = refresh(site, kept["refresh"])
+        if "error" in (fresh := refresh(site, kept["refresh"])):  # an earlier test's page has revoked it
+            tokens_of.cache_clear()
+            kept = json.loads(tokens_of(person))
+            fresh = refresh(site, kept["refresh"])
         kept |= {"access": fresh["access_token"], "expires": (time.time() + fresh["expires_in"]) * 1000}
         changed(kept)
         context = new_context(**options)

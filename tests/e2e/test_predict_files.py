@@ -13,7 +13,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.sdk.cloud.ticks import invoke_tick
-from tests.helpers.browser.interruptions import at_every_step, cut_network, expire_session, reload
+from tests.helpers.browser.interruptions import at_every_step, cut_network, reload
 from tests.helpers.browser.predict_page import NOW, VERSIONS, list_stored_files, look_at, phone, served, serving
 from tests.helpers.browser.views import axe
 from tests.helpers.meters import make_meter
@@ -138,12 +138,10 @@ def test_a_monthly_forecast_is_described_in_months(site, phone):
 
 
 @at_every_step(STEPS)
-def test_an_interrupted_file(site, phone, watch, tokens_of, tmp_path, step, interrupt):
+def test_an_interrupted_file(site, phone, watch, tmp_path, step, interrupt):
     """A lost network only delays the answers. After another interruption, the page shows none until it is asked."""
     file = write_pumps(tmp_path / "pumps.csv", 30, padding=40_000)
     page = phone("pumps")
-    if interrupt is expire_session:
-        tokens_of.cache_clear()  # the page revokes the refresh token that later tests would share
     held = []
     page.page.route(re.compile(f"prediction-files.*{STEPS[step]}"), lambda route: held.append(route), times=1)
     watch.expect("net::ERR_FAILED")
