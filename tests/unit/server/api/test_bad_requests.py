@@ -48,6 +48,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
         *("update_late", "update_too_large"),
     }
     sites = {"not_a_site", "not_a_device"}  # tests/unit/clients/site/test_membership.py
+    files = {"prediction_file_not_found", "version_changed"}  # test_prediction_files.py
     operators = {  # test_console.py, test_releases.py, test_fleet.py
         *(
             "not_an_operator",
@@ -61,7 +62,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
         *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
     }
     operators |= {"schedule_invalid", "schedule_not_found"}  # test_schedules.py
-    assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites - operators
+    assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites - operators - files
 
 
 def test_the_code_does_not_use_api_gateways_own_errors() -> None:
