@@ -6,15 +6,18 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Locator, Page, Route, expect
+from playwright.sync_api import Browser, BrowserContext, Locator, Route, expect
 
 from edgetrain.cli.demos.see_page import open_tab
 from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.browser.corrections import TASK, only, press, store
 from tests.helpers.browser.detectors import make_live, publish_other_detector, serve_other_detector
 from tests.helpers.browser.interruptions import at_every_step
 from tests.helpers.browser.page import TestedPage, Watch
 from tests.helpers.browser.site import PASSWORD, PATIENCE_MS, SCREENS, Site
 from tests.helpers.browser.views import Looking
+
+__all__ = ["store"]  # fixtures
 
 PHONE = SCREENS["phone"]
 MODEL = "**/model.tflite?*"
@@ -53,28 +56,63 @@ def detect_alone(tab: TestedPage) -> str:
     return tab.wait_until_found()
 
 
-def press(page: Page, name: str) -> None:
-    page.get_by_role("button", name=name, exact=True).click()
-
-
-def test_a_restarted_browser_detects_without_a_network_until_its_user_signs_out(
-    site: Site, seeing: Browser, program: str, watch: Watch, bees: str, tmp_path: Path
-):
+@pytest.fixture
+def start_browser(seeing: Browser, program: str, watch: Watch, tmp_path: Path):
+    """Return a function that starts a browser with these options, always on the same profile."""
     watch.expect("net::ERR_NAME_NOT_RESOLVED", "net::ERR_FAILED")
 
     @contextmanager
-    def start_browser(*options: str) -> Iterator[BrowserContext]:
+    def start(*options: str) -> Iterator[BrowserContext]:
         launch = seeing.browser_type.launch_persistent_context
         with launch(tmp_path, executable_path=program, args=["--disable-gpu", *options], **PHONE) as context:
             context.set_default_timeout(PATIENCE_MS)
             watch.start(context)
             yield context
 
-    def open_app(context: BrowserContext) -> TestedPage:
+    return start
+
+
+@pytest.fixture
+def open_app(site: Site, watch: Watch):
+    def go(context: BrowserContext) -> TestedPage:
         tab = TestedPage(context.new_page(), site.url, watch)
         tab.page.goto(tab.url)
         return tab
 
+    return go
+
+
+def test_a_correction_from_a_browser_without_a_network_arrives_once_after_its_restart(
+    site, start_browser, open_app, watch, store, bees
+):
+    with start_browser() as context:
+        tab = open_app(context)
+        tab.sign_in(site.person, PASSWORD)
+        tab.detector.select_option(TASK)
+        switch_on(tab)
+        expect_stored(tab, 1)
+
+    with start_browser(NOWHERE) as context:
+        tab = open_app(context)
+        detect_alone(tab)
+        tab.correct()
+        press(tab.page, "Add a box")
+        boxes = len(tab.corrected())
+        press(tab.page, "Send")
+        expect(tab.page.locator("#outbox")).to_contain_text("1 correction is saved on this device")
+
+    with start_browser() as context:
+        tab = open_app(context)
+        press(tab.page, "Sign in")  # it joins the session, without a password
+        eventually(lambda: tab.page.wait_for_timeout(50) or [*store.rows(TASK, "PENDING")], "it has arrived")
+        expect(tab.page.locator("#outbox")).not_to_contain_text("is saved")
+    assert len(only(store).objects) == boxes
+    assert watch.errors == []
+
+
+def test_a_restarted_browser_detects_without_a_network_until_its_user_signs_out(
+    site, start_browser, open_app, watch, bees
+):
     with start_browser() as context:
         tab = open_app(context)
         tab.sign_in(site.person, PASSWORD)

@@ -217,6 +217,23 @@ def test_an_endpoint_that_still_runs_the_earlier_version_answers_with_it(service
     assert {part["version"] for part in service.list_parts()} == {1}
 
 
+def test_a_promotion_after_the_first_answers_is_refused_instead_of_mixing_versions(service, monkeypatch):
+    endpoints = service.api.endpoints
+    predict = endpoints.predict
+
+    def predict_by_next_version(*request):
+        if "answers/0.json" in service.list_stored():
+            endpoints.version = "2"
+        return predict(*request)
+
+    monkeypatch.setattr(endpoints, "predict", predict_by_next_version)
+    monkeypatch.setattr(worker, "MAX_WHOLE_BYTES", 0)
+    monkeypatch.setattr("edgetrain.inputs.tables.encode.BATCH_NUMBERS", 1)
+    service.send()
+    service.work()
+    assert service.get().error == "version_changed"
+
+
 def test_an_unexpected_failure_is_reported_without_its_message(service):
     service.api.endpoints.raises = ValueError("Zoë")
     service.send()
