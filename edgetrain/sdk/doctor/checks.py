@@ -33,8 +33,9 @@ from edgetrain.server.api.routes.base import CHANGES_NOTHING, ApiRoute
 #: Routes that change nothing, but need more than a path. `predict` and `detect` check the first two. `GetNextTask` is a
 #: browser's request for work. It has the same Lambda function as a device's request, which `DeviceChecks` makes.
 CHECKED_SEPARATELY: Final = ("MakePredictions", "DetectObjects", "GetNextTask")
-# Route -> the body of its request, for the reading routes that need one.
+# Route -> the body or the query of its request, for the reading routes that need one. No round has this ticket.
 BODIES: Final = {"PlanRun": {"task": SAMPLE_TASK, "rounds": 1}}
+QUERIES: Final = {"GetOutcome": {"ticket": "0" * 43}}
 
 
 def list_reading_routes(routes: Mapping[str, ApiRoute] = ROUTES) -> list[str]:
@@ -95,7 +96,7 @@ class ConsoleChecks:
         # The path names an item that does not exist, so the right answer is one of the route's errors for that.
         if self.name in route.key.format_map(path):
             expected = [code for code in route.errors if status_of(code) == NOT_FOUND]
-        answer = self.caller.call(name, path, body=BODIES.get(name), expected=expected)
+        answer = self.caller.call(name, path, query=QUERIES.get(name), body=BODIES.get(name), expected=expected)
         if answer.reply.status == NOT_FOUND:
             return "answers that an unknown item does not exist"
         self.bodies[name] = answer.body

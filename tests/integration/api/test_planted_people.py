@@ -42,8 +42,8 @@ class Case(NamedTuple):
 
 RNG = np.random.default_rng(0)
 ROW = f"{CALLERS_NUMBER},{CALLERS_NUMBER}"
-#: Routes for single feedback or promotions, and those that give clients links to stored objects.
-UNSEARCHED = re.compile(r"\{id\}|^/device/|^/tasks/next")
+#: Routes for single feedback, promotions or a caller's own file, and those that give clients links to stored objects.
+UNSEARCHED = re.compile(r"\{id\}|\{file\}|^/device/|^/tasks/next")
 #: The objects that users or clients download.
 SHARED = re.compile(r"models/|programs/|runs/[^/]+/globals/")
 PREFIX = "planted-"
