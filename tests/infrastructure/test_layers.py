@@ -26,7 +26,14 @@ OF_THE_RUNTIME = ("boto3", "botocore", "s3transfer", "dateutil", "urllib3")
 WITH_PILLOW = ("pictures", "site")
 OF_A_SITE = ("dependencies", *EXTRA_DEPENDENCIES["site"], "site", "code")
 #: Functions that load a predictor, or describe or count a version's columns.
-WITH_COLUMNS = ("evaluate_model", "promote_result", "register_model", "score_model", "write_training_report")
+WITH_COLUMNS = (
+    "answer_file",
+    "evaluate_model",
+    "promote_result",
+    "register_model",
+    "score_model",
+    "write_training_report",
+)
 HANDLERS = sorted(path.parent.name for path in (PROJECT / "lambdas").glob("*/*/handler.py"))
 #: Imports each requested handler in a fork, as Lambda does in a new process,
 #: and prints the origin of every module, or the error.
@@ -249,6 +256,7 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "NOISE_ROLE_ARN": "x",
         "KEEPER_TABLE": "x",
         "KEEPER_KEY": "x",
+        "ANSWER_FILE": "x",
         "SITE_BUCKET": "x",
         "STATE_MACHINE": "x",
         "WAKES_PER_DAY": "1",

@@ -56,7 +56,7 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
         assert (process.returncode, output, words) == (0, "", note)
     one, two = map(contents, folders)
     assert one == two
-    assert layers_in(one, archives) == vars(archives).keys() - {"site"}
+    assert layers_in(one, archives) == vars(archives).keys()
     assert [archive.read_bytes() in one.values() for archive in setup.built.values()] == [True] * 3
     if target == "aws":  # the other tests here use the deployed templates
         aws = synthesise(make_target(target), tmp_path / "stand-ins", **settings)
