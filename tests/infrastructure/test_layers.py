@@ -66,6 +66,7 @@ PACKAGES_OF = {
     "add_site_answer": ("numpy", "safetensors"),
     "site_courier": ("numpy", "cryptography"),
     "site_train": ("numpy", "safetensors", "ai_edge_litert", "cryptography"),
+    "answer_file": ("numpy",),
     "write_training_report": ("numpy",),
     "reserve_privacy": ("numpy",),
     "register_model": ("numpy",),
