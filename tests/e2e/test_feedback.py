@@ -207,6 +207,19 @@ def test_cancel_sends_nothing(correcting, store):
     assert not list(store.rows(TASK, "PENDING"))
 
 
+def test_cancel_asks_before_it_discards_an_edit(correcting):
+    page = correcting()
+    tab = page.page
+    press(tab, "Add a box")
+    tab.once("dialog", lambda question: question.dismiss())
+    press(tab, "Cancel")
+    assert len(page.corrected()) == 2
+    tab.once("dialog", lambda question: question.accept())
+    press(tab, "Cancel")
+    expect(tab.get_by_role("button", name="Correct")).to_be_focused()
+    assert len(page.boxes()) == 1
+
+
 # --- reviews
 
 

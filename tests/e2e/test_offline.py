@@ -235,6 +235,25 @@ def test_a_large_model_is_offered_where_the_browser_can_hold_it(site, see, watch
         expect(tab.agreement).to_contain_text("Service and device agree")
 
 
+def test_the_stored_version_answers_while_a_large_one_is_offered(site, visit, watch):
+    watch.expect("net::ERR_FAILED", "net::ERR_INTERNET_DISCONNECTED")
+    with serve_other_detector(site, "wasps"):
+        tab = visit(service_workers="allow", **PHONE)
+        tab.sign_in(site.person, PASSWORD)
+        tab.detector.select_option("wasps")
+        switch_on(tab)
+        expect_stored(tab, 1)
+        publish_other_detector(site, "wasps", 2, padding=25_000_000)
+        make_live(site, "wasps", 2)
+        tab.page.reload()
+        expect(find_status(tab)).to_contain_text("Version 2 is live and can run here, too")
+        expect(tab.page.get_by_role("button", name="Download wasps")).to_be_visible()
+        tab.page.context.set_offline(True)
+        tab.page.reload()
+        expect_stored(tab, 1)
+        assert detect_alone(tab).startswith("Found: ")
+
+
 def test_predict_does_not_start_a_version_that_was_rolled_back(site, see, bees):
     make_live(site, bees, 2)
     tab = see(**PHONE)
@@ -242,9 +261,9 @@ def test_predict_does_not_start_a_version_that_was_rolled_back(site, see, bees):
     expect(tab.page.get_by_text("Version 2 is live")).to_be_visible()
     make_live(site, bees, 1)
     switch_on(tab)
-    assert tab.message().startswith("Another version has gone live")
-    tab.page.reload()
     expect(tab.page.get_by_text("Version 1 is ready on this device")).to_be_visible()
+    expect(tab.page.get_by_text("Version 1 is live")).to_be_visible()
+    expect(tab.alert).to_be_hidden()
 
 
 def test_an_error_stays_in_its_place(see, watch, image_files):

@@ -21,8 +21,9 @@ from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file, read_instances
 from edgetrain.tasks.builtin import objects
+from tests.helpers.browser.detectors import make_live
 from tests.helpers.browser.page import overlap
-from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, served, serving
+from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, serve_version, served, serving
 from tests.helpers.browser.views import axe
 from tests.helpers.entrances import ask_device
 
@@ -276,3 +277,35 @@ def test_a_version_that_fails_its_test_does_not_answer_on_this_device(phone):
     expect(page.page.get_by_role("alert")).to_have_attribute("data-kind", "self-test-failed")
     page.answered("No answer.")
     assert phone.sent == []
+
+
+@pytest.mark.parametrize("where", PLACES)
+def test_a_typed_row_follows_the_live_version(site, phone, watch, where):
+    watch.expect("400")
+    task = f"following-{where.split()[1]}"
+    pumps, prices = (
+        {file.name: file.read_bytes() for file in (VERSIONS / name).iterdir()} for name in ("pumps", "prices")
+    )
+    renamed = {**pumps, "task.json": pumps["task.json"].replace(b'"B"', b'"BB"')}
+    assert renamed != pumps
+
+    def predict_with(version, bodies=None):
+        if bodies is not None:
+            serve_version(site, task, version, bodies)
+        make_live(site, task, version)
+        page.press("Predict")
+        expect(page.page.get_by_text(f"Version {version} is live")).to_be_visible()
+
+    with serving(site, {task: pumps}):
+        page = phone(task)
+        page.run_on(where)
+        page.type(ROW)
+        page.answered(f"Answered by version 1 on {where}.")
+        # A promotion, one with another category, and a rollback.
+        for version, bodies in ((2, pumps), (3, renamed), (2, None)):
+            predict_with(version, bodies)
+            page.answered(f"Answered by version {version} on {where}.")
+            assert {name: page.field(name).input_value() for name in ROW} == ROW
+        look_at(page, "followed")
+        predict_with(4, prices)
+        page.answered("No answer: version 4 has gone live, and takes other input.")

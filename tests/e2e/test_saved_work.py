@@ -203,6 +203,7 @@ def test_work_waits_for_its_own_account(phone, site, store, image_files, watch):
     expect(tab.locator("#outbox")).to_contain_text("has been sent")
     assert len(only(store).objects) == 2
     expect(tab.get_by_role("button", name="Box 3:")).to_be_visible()
+    tab.once("dialog", lambda question: question.accept())  # the edit was made before the sign-out
     press(tab, "Cancel")
     expect(tab.get_by_role("button", name="Use the camera")).to_be_focused()
     expect_nothing_saved(tab)

@@ -227,7 +227,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "not-served": () =>
     plain("This task has no live version. Choose another one, or ask an operator to promote a version."),
   "version-changed": () => retry("Another version went live while the file was being answered. Try again."),
-  "version-replaced": () => plain("Another version has gone live, which may need other input. Reload the page."),
+  "version-replaced": () => plain("Another version has gone live. Start again to use it."),
   "self-test-failed": () =>
     plain("On this device the model fails its test input, so it is not used here. The service can still answer."),
   "no-model": () =>

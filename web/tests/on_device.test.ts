@@ -6,6 +6,8 @@ import type { Standing } from "../src/device/live_models";
 import type { LocalState } from "../src/device/local_detector";
 import { Failure, type FailureKind } from "../src/failures";
 import { describeDevice } from "../src/page/device_words";
+import type { ServedTask } from "../src/predict/responses";
+import { hasSameColumns, hasSameControls } from "../src/predict/version_change";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -31,6 +33,11 @@ test.each<[Partial<LocalState>, string, string | null]>([
     { standing: { kind: "downloading", version: 3, bytes: 9_600_000, share: 0.5 } },
     `${RUNS} Downloading version 3 of coco (10\u00a0MB)...`,
     null,
+  ],
+  [
+    { standing: { kind: "offered", version: 3, bytes: 61_065_952 } },
+    `${RUNS} Version 3 is live and can run here, too, but it is large: an image may take many seconds.`,
+    "Download coco (61\u00a0MB)",
   ],
   [{ standing: failed("session-over") }, `${RUNS} Sign in again to get the live version.`, null],
   [
@@ -77,4 +84,27 @@ test("a version answers until the service says that another is live, also withou
     results.push(await later());
   }
   expect(results).toEqual(["answers", "answers", "answers", "version-replaced", "version-replaced"]);
+});
+
+test("a new input is checked at once, and a sensor's next window is not", async () => {
+  vi.useFakeTimers();
+  const live = new Map([["pumps", 2]]);
+  const check = makeLiveCheck({ liveVersions: async () => live }, "pumps", 2);
+  await check();
+  live.set("pumps", 1);
+  await check();
+  await expect(check({ isDue: true })).rejects.toMatchObject({ kind: "version-replaced" });
+});
+
+const LINE = { name: "Line", kind: "category", values: ["A"] };
+
+test.each<[object, boolean, boolean]>([
+  [{ labels: ["new"], example: { Line: "B" } }, true, true],
+  [{ columns: [{ ...LINE, values: ["A", "B"] }] }, false, true],
+  [{ columns: [LINE, { name: "Heat", kind: "number" }] }, false, false],
+  [{ takes: "logs" }, false, false],
+])("a version with %j keeps the controls: %s, and the typed row: %s", (changes, controls, row) => {
+  const earlier = { takes: "rows", columns: [LINE] } as unknown as ServedTask;
+  const live = { ...earlier, ...changes };
+  expect([hasSameControls(earlier, live), hasSameColumns(earlier, live)]).toEqual([controls, row]);
 });

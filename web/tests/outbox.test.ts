@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Api, FeedbackId, PendingCorrection } from "../src/api";
 import { Outbox, type Outcome } from "../src/correction/outbox";
 import { ReviewQueue } from "../src/correction/review_queue";
-import type { CorrectionWork, ReviewWork } from "../src/correction/saved_work";
+import { type CorrectionWork, type ReviewWork, withBoxes } from "../src/correction/saved_work";
 import { correctionWords, finishedWords, outboxWords, pendingWords } from "../src/correction/words";
 import { Failure } from "../src/failures";
 
@@ -20,6 +20,7 @@ const CORRECTION: CorrectionWork = {
   labels: ["secret"],
   boxes: [BOX],
   imageId: null,
+  isEdited: false,
   image: { name: "a.jpg", width: 4, height: 3, scaledFrom: null },
 };
 const REVIEW: ReviewWork = { kind: "review", id: "r", isReady: false, task: "objects", boxes: [BOX], decision: null };
@@ -88,6 +89,30 @@ test.each([
     expect(states).toEqual(["waiting", "sent"]);
   }
   expect(await readRows()).toEqual([]);
+});
+
+test.each([
+  [null, 15],
+  [new Failure("unreachable"), 5],
+  [new Failure("slow"), 5],
+  [new Failure("unexpected", { status: 500 }), 30],
+])("after the failure %o, the pauses stay at %s seconds", async (thrown, seconds) => {
+  const { outbox } = openTab();
+  failure = thrown;
+  await outbox.submit({ ...REVIEW, decision: "accept" });
+  const pauses: number[] = [];
+  await new Promise<void>((resolve) => {
+    void outbox.keepSending(async (pause) => (pauses.push(pause) < 4 ? undefined : new Promise(() => resolve())));
+  });
+  await outbox.sendWaiting(); // it ends after the last attempt
+  expect(pauses).toEqual([seconds, seconds, seconds, seconds]);
+});
+
+test("a correction is edited once its boxes differ, also after a reload", async () => {
+  expect(withBoxes(CORRECTION, [{ ...BOX }]).isEdited).toBe(false);
+  await openTab().outbox.saveDraft(withBoxes(CORRECTION, []), IMAGE);
+  const [resumed] = await openTab().outbox.list();
+  expect(withBoxes(resumed as CorrectionWork, []).isEdited).toBe(true);
 });
 
 test("a decision that waits cannot be changed, cancelled or made again", async () => {
@@ -231,7 +256,10 @@ test("describes corrections", () => {
 });
 
 test.each<[Outcome, RegExp]>([
-  [{ state: "waiting", failure: OFFLINE, isSaved: true }, /^1 correction and 1 review are saved .* service answers\.$/],
+  [
+    { state: "waiting", failure: OFFLINE, isSaved: true },
+    /^1 correction and 1 review are saved .* within a minute once the service answers\.$/,
+  ],
   [{ state: "waiting", failure: new Failure("session-over"), isSaved: true }, /after you sign in again\.$/],
   [{ state: "waiting", failure: OFFLINE, isSaved: false }, /would be lost with this page/],
   [{ state: "sent", status: null }, /^1 correction and 1 review that had to wait have been sent\.$/],

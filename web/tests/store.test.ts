@@ -184,6 +184,10 @@ test("a stored model is loaded without the network, unless it was altered or del
   expect([await loadKept("objects", DETECTOR), opened.size]).toEqual([null, 0]);
 });
 
+/** What the service answers for the files of versions that are no longer live. */
+const replaced = new Map<number, ReturnType<typeof listFiles> | Failure>();
+beforeEach(() => replaced.clear());
+
 /** Return the models of a newly loaded page. */
 function openModels(): LiveModels {
   return new LiveModels({
@@ -194,11 +198,16 @@ function openModels(): LiveModels {
             ["objects", live],
             ["bees", live],
           ]),
-    modelFiles: async () => (isClosed ? Promise.reject(new Failure("model-closed")) : listFiles()),
+    modelFiles: async (_, version) => {
+      const files = isClosed ? new Failure("model-closed") : (replaced.get(version) ?? listFiles());
+      return files instanceof Failure ? Promise.reject(files) : files;
+    },
   });
 }
 
 function goLive(version: number, model = Buffer.from(`the model of version ${version}`)): void {
+  replaced.set(Number(live), listFiles());
+  replaced.delete(version);
   live = version;
   published["model.tflite"] = model;
   stored.set("model.tflite", model);
@@ -216,6 +225,10 @@ const cutDownload = (version: number) => {
   stored.delete("model.tflite");
 };
 const LARGE = Buffer.alloc(30_000_001);
+const offerAfter = (failure: Failure) => {
+  goLive(4, LARGE);
+  replaced.set(3, failure);
+};
 
 test.each<[string, () => unknown, string, number | undefined]>([
   ["no change", () => undefined, "stored", 3],
@@ -227,7 +240,11 @@ test.each<[string, () => unknown, string, number | undefined]>([
   ["a rollback whose download is cut", () => cutDownload(1), "model-download", undefined],
   ["the version is closed", () => (isClosed = true), "model-closed", undefined],
   ["a promotion of an ONNX file", () => (published["model.onnx"] = MODEL), "model-onnx", undefined],
-  ["a promotion of a large model", () => goLive(4, LARGE), "offered", undefined],
+  ["a promotion of a large model", () => goLive(4, LARGE), "offered", 3],
+  ["a rollback to a large model", () => goLive(1, LARGE), "offered", undefined],
+  ["a large model with its number", () => goLive(3, LARGE), "offered", undefined],
+  ["a large model, if 3 is closed", () => offerAfter(new Failure("model-closed")), "offered", undefined],
+  ["a large model, if the network ends", () => offerAfter(new Failure("offline")), "offline", 3],
 ])("what a browser with version 3 runs after %s", async (_, change, standing, version) => {
   expect(await update()).toEqual(["stored", 3]);
   change();

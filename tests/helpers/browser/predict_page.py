@@ -73,22 +73,27 @@ def served(site):
         yield
 
 
+def serve_version(site, task, version, bodies):
+    """Publish files as a version, and make it live."""
+    models = site.api.cloud.federation.models
+    files = []
+    for name, body in bodies.items():
+        key = keys.model_file(task, version, name)
+        files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
+        models.put_once(key, body)
+    manifest = Manifest(task=task, version=version, created_at=NOW, files=tuple(files), metrics={}, lineage={})
+    models.put_once(keys.model_file(task, version, keys.MANIFEST_FILE), written := manifest.model_dump_json().encode())
+    checksum = hashlib.sha256(written).hexdigest()
+    pointer = ServedPointer(task=task, version=version, manifest_sha256=checksum, promoted_at=NOW)
+    models.put(keys.served_pointer(task), pointer.model_dump_json().encode())
+
+
 @contextmanager
 def serving(site, tasks):
     """Serve each task's files as its version 1."""
     models = site.api.cloud.federation.models
     for task, bodies in tasks.items():
-        files = []
-        for name, body in bodies.items():
-            key = keys.model_file(task, 1, name)
-            files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
-            models.put_once(key, body)
-        manifest = Manifest(task=task, version=1, created_at=NOW, files=tuple(files), metrics={}, lineage={})
-        models.put_once(keys.model_file(task, 1, keys.MANIFEST_FILE), written := manifest.model_dump_json().encode())
-        pointer = ServedPointer(
-            task=task, version=1, manifest_sha256=hashlib.sha256(written).hexdigest(), promoted_at=NOW
-        )
-        models.put(keys.served_pointer(task), pointer.model_dump_json().encode())
+        serve_version(site, task, 1, bodies)
     try:
         yield
     finally:

@@ -8,7 +8,7 @@ import type { Stage } from "../page/stage";
 import { Editor } from "./editor";
 import type { LabelledBox } from "./geometry";
 import type { Outbox, Outcome } from "./outbox";
-import type { CorrectionWork, Work } from "./saved_work";
+import { type CorrectionWork, type Work, withBoxes } from "./saved_work";
 import { correctionWords } from "./words";
 
 /** After a reload, the earlier page may keep its claim on a draft for a moment. */
@@ -77,7 +77,8 @@ export class Correcting {
   start({ image: { blob, ...image }, ...subject }: Subject): void {
     const earlier = this.host.stage.showsCorrection ? this.#submitted : null;
     const id = crypto.randomUUID();
-    const work: CorrectionWork = { ...(earlier ?? { ...subject, image }), kind: "correction", id, isReady: false };
+    const shown = earlier ?? { ...subject, image };
+    const work: CorrectionWork = { ...shown, kind: "correction", id, isReady: false, isEdited: false };
     const released = new AbortController();
     void claim(id, released.signal);
     this.#open({ work, blob, isResumed: false, release: () => released.abort() });
@@ -169,7 +170,7 @@ export class Correcting {
       return;
     }
     try {
-      await this.outbox.saveDraft({ ...opened.work, boxes: this.#editor.boxes }, opened.blob);
+      await this.outbox.saveDraft(withBoxes(opened.work, this.#editor.boxes), opened.blob);
     } catch (error) {
       // Only once, because a notice moves the page under the finger.
       if (!this.#hasSavingFailed) {
@@ -186,7 +187,7 @@ export class Correcting {
     }
     this.notice.clear();
     this.#markSending(true);
-    const work = { ...opened.work, boxes: this.#editor.boxes };
+    const work = withBoxes(opened.work, this.#editor.boxes);
     const outcome = await this.outbox.submit(work, opened.blob);
     if (outcome.state === "refused") {
       this.notice.show(outcome.failure);
@@ -206,6 +207,9 @@ export class Correcting {
   async #discard(): Promise<void> {
     const opened = this.#opened;
     if (opened === null || this.#editor.isLocked) {
+      return;
+    }
+    if (withBoxes(opened.work, this.#editor.boxes).isEdited && !confirm("Discard your changes to the boxes?")) {
       return;
     }
     this.#editor.isLocked = true;

@@ -8,11 +8,14 @@
 import type { Api } from "../api";
 import { Failure, failureOf } from "../failures";
 import { base64Of } from "../image";
-import { wait } from "../retrying";
+import { isDisconnected, type Pause, wait } from "../retrying";
 import { SavedWork, type Work } from "./saved_work";
 
-/** Seconds between two checks for work, which another tab may have left: usually, and after many failures. */
-const [USUAL_PAUSE, MAX_PAUSE] = [15, 60];
+/**
+ * Seconds between two checks for work, which another tab may have left: usually, while requests get no answer, and
+ * while the service answers with failures. The page promises a minute, which also covers a request that times out.
+ */
+const [USUAL_PAUSE, DISCONNECTED_PAUSE, FAILING_PAUSE] = [15, 5, 30];
 /** Statuses below 500 that are not about the work itself. */
 const PASSING_STATUSES: ReadonlySet<number> = new Set([401, 408, 429]);
 
@@ -29,6 +32,8 @@ export class Outbox {
   readonly #watchers: Watcher[] = [];
   /** The work that the watchers know as waiting. */
   readonly #waiting = new Map<string, Work>();
+  /** Why the last attempt that had to wait has failed. */
+  #lastFailure: Failure | null = null;
   /** The newest drafts whose saving has not begun. A moving finger makes them faster than they can be stored. */
   readonly #newest = new Map<string, Work>();
   /** Ends when the last change of a draft has been stored, or has failed. */
@@ -104,12 +109,19 @@ export class Outbox {
   }
 
   /** Send what waits, now and for as long as the page is open. The return of the network ends a pause. */
-  async keepSending(): Promise<never> {
+  async keepSending(pause: Pause = wait): Promise<never> {
     const { signal } = new AbortController();
-    for (let pause = USUAL_PAUSE; ; pause = this.#waiting.size === 0 ? USUAL_PAUSE : Math.min(2 * pause, MAX_PAUSE)) {
+    for (;;) {
       // The pause begins first, so that it also notices a network that returns during an attempt.
-      await Promise.all([wait(pause, signal), this.sendWaiting()]);
+      await Promise.all([pause(this.#choosePause(), signal), this.sendWaiting()]);
     }
+  }
+
+  #choosePause(): number {
+    if (this.#waiting.size === 0 || this.#lastFailure === null) {
+      return USUAL_PAUSE;
+    }
+    return isDisconnected(this.#lastFailure) ? DISCONNECTED_PAUSE : FAILING_PAUSE;
   }
 
   /** Try once to send all work that is ready. */
@@ -174,6 +186,7 @@ export class Outbox {
   #report(work: Work, outcome: Outcome): void {
     if (outcome.state === "waiting") {
       this.#waiting.set(work.id, work);
+      this.#lastFailure = outcome.failure;
     } else {
       this.#waiting.delete(work.id);
     }

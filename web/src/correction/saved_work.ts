@@ -17,6 +17,13 @@ export interface CorrectionWork extends Common, Correction {
   readonly image: Omit<PreparedImage, "blob">;
   /** Id under which the service stores the image for a day; null if it does not store it. */
   readonly imageId: string | null;
+  /** True if the boxes are no longer those that the editor first showed. */
+  readonly isEdited: boolean;
+}
+
+/** Return a correction with the editor's boxes. */
+export function withBoxes(work: CorrectionWork, boxes: readonly LabelledBox[]): CorrectionWork {
+  return { ...work, boxes, isEdited: work.isEdited || JSON.stringify(boxes) !== JSON.stringify(work.boxes) };
 }
 
 /** Its `id` is that of the correction that is reviewed. */

@@ -54,7 +54,7 @@ function refusalWords({ kind }: Work, failure: Failure): string {
 
 function waitingWords(waiting: readonly Attempt[]): string {
   const outcomes = waiting.map(({ outcome }) => outcome);
-  const when = outcomes.some(needsSignIn) ? "after you sign in again" : "as soon as the service answers";
+  const when = outcomes.some(needsSignIn) ? "after you sign in again" : "within a minute once the service answers";
   const isOne = waiting.length === 1;
   return outcomes.every((outcome) => outcome.state === "waiting" && outcome.isSaved)
     ? `${workWords(waiting)} ${isOne ? "is" : "are"} saved on this device. This app will send ${isOne ? "it" : "them"} ${when}.`

@@ -9,8 +9,11 @@ const CHECK_MILLISECONDS = 10_000;
 /** A weak network delays an answer by at most this time. A later result of the check counts for the next answer. */
 const MAX_WAIT_MILLISECONDS = 2_000;
 
-/** Return a function to call before each answer. It throws `Failure` once the version is known not to be live. */
-export function makeLiveCheck(api: Pick<Api, "liveVersions">, task: string, version: number): () => Promise<void> {
+/** Throws `Failure` once the version is known not to be live. With `isDue`, it asks however recent its last check is. */
+export type LiveCheck = (options?: { readonly isDue: boolean }) => Promise<void>;
+
+/** Return the function to call before each answer. */
+export function makeLiveCheck(api: Pick<Api, "liveVersions">, task: string, version: number): LiveCheck {
   let checkedAt = Number.NEGATIVE_INFINITY;
   let obstacle: Failure | null = null;
   const check = async () => {
@@ -24,8 +27,8 @@ export function makeLiveCheck(api: Pick<Api, "liveVersions">, task: string, vers
       }
     }
   };
-  return async () => {
-    if (Date.now() - checkedAt >= CHECK_MILLISECONDS) {
+  return async (options) => {
+    if (options?.isDue || Date.now() - checkedAt >= CHECK_MILLISECONDS) {
       checkedAt = Date.now();
       await Promise.race([check(), new Promise((resolve) => setTimeout(resolve, MAX_WAIT_MILLISECONDS))]);
     }

@@ -151,7 +151,9 @@ export class LiveModels {
     }
     signal.throwIfAborted();
     if (!this.#mayDownload || (isLarge(bytes) && !this.#accepted.has(task))) {
-      await this.#drop(task);
+      if (!(this.#mayDownload && kept !== null && (await this.#isStillOpen(task, kept)))) {
+        await this.#drop(task);
+      }
       return { kind: "offered", version, bytes };
     }
     const progress = (share: number) => {
@@ -165,6 +167,19 @@ export class LiveModels {
       this.#unstored.set(task, { kept: live, model });
     }
     return null;
+  }
+
+  /** Return whether the service still hands out a stored version. An offer may stay unanswered for long. */
+  async #isStillOpen(task: string, { id, version }: KeptVersion): Promise<boolean> {
+    try {
+      return describeVersion(version, await this.api.modelFiles(task, version), DETECTOR).id === id;
+    } catch (error) {
+      const failure = failureOf(error);
+      if (isFinal(failure) || failure.facts.status === 404) {
+        return false;
+      }
+      throw failure;
+    }
   }
 
   /** Return whether the model of `find` will still be there after a reload. */

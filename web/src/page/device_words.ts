@@ -51,8 +51,10 @@ function runningWords({ task, standing, running, isStarting, worksOffline }: Loc
 
 function standingWords(name: string, standing: Standing, isRunning: boolean): string {
   switch (standing.kind) {
-    case "offered":
-      return `"${name}" can run here, too, but it is large: an image may take many seconds.`;
+    case "offered": {
+      const offer = isRunning ? `Version ${standing.version} is live and` : `"${name}"`;
+      return `${offer} can run here, too, but it is large: an image may take many seconds.`;
+    }
     case "downloading":
       return `Downloading version ${standing.version} of ${name} (${megabytes(standing.bytes)})...`;
     case "failed":

@@ -4,7 +4,7 @@ import type { Api } from "../api";
 import { fields, list, number } from "../checks";
 import { canRun, Device } from "../device/device";
 import { confirmDownload } from "../device/large_download";
-import { makeLiveCheck } from "../device/live_check";
+import { type LiveCheck, makeLiveCheck } from "../device/live_check";
 import type { ModelSpec } from "../device/messages";
 import { DETECTOR, type Description, type Progress, readOptional, storedVersion } from "../device/store";
 import { Failure } from "../failures";
@@ -34,6 +34,7 @@ const REFERENCE: Description<Reference> = { name: "reference.json", parse: (valu
 
 export interface OnDevice {
   readonly ask: Ask;
+  readonly checkLive: LiveCheck;
   readonly stop: () => void;
 }
 
@@ -51,7 +52,7 @@ export async function startOnDevice(api: Api, task: ServedTask, progress: Progre
   const reference = await readOptional(task.task, files, REFERENCE);
   const device = await Device.start(stored);
   const ask = askDevice(device, task, reference);
-  return { ask: (...question) => checkLive().then(() => ask(...question)), stop: () => device.stop() };
+  return { ask: (...question) => checkLive().then(() => ask(...question)), checkLive, stop: () => device.stop() };
 }
 
 function askDevice(device: Device<Spec>, task: ServedTask, reference: Reference | null): Ask {

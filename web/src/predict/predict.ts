@@ -27,6 +27,7 @@ import type { ServedTask } from "./responses";
 import { curlCommand } from "./samples";
 import { askService, servedTask, servedTasks } from "./service";
 import { Timeline } from "./timeline";
+import { copyEntries, hasSameColumns, hasSameControls } from "./version_change";
 
 /**
  * Storage key of the switch. It holds for the tab, so that input is not sent after a reload or a change of the model.
@@ -85,16 +86,23 @@ async function showModel(
   takes: string | undefined,
   introduce: (about: string) => HTMLElement,
 ): Promise<void> {
-  const kind = INPUT_KINDS.get(takes ?? "");
-  if (kind === undefined) {
+  if (!INPUT_KINDS.has(takes ?? "")) {
     const failure = takes === undefined ? new Failure("not-served") : new Failure("input-unknown", { detail: takes });
     screen.show(make("section", { className: "card" }, introduce("")));
     await screen.load(() => Promise.reject(failure));
     return;
   }
   const task = await servedTask(screen.api, name);
-  const trial = new Trial(screen, task, kind);
-  const about = introduce(`${task.title}. Version ${task.version} is live.`);
+  const [about, example] = [make("div", {}), make("div", {})];
+  const describe = (live: ServedTask) => {
+    fill(about, introduce(`${live.title}. Version ${live.version} is live.`));
+    fill(
+      example,
+      command(curlCommand(new URL(screen.api.url, location.href).href, live, kindOf(live).makeSample(live))),
+    );
+  };
+  describe(task);
+  const trial = new Trial(screen, task, describe);
   screen.show(
     make("section", { className: "card model-choice" }, about, trial.where),
     trial.element,
@@ -107,9 +115,18 @@ async function showModel(
         code("edgetrain token NAME"),
         ".",
       ),
-      command(curlCommand(new URL(screen.api.url, location.href).href, task, kind.makeSample(task))),
+      example,
     ),
   );
+}
+
+/** Throws `Failure` if this page does not have the version's kind of input. */
+function kindOf({ takes }: ServedTask): InputKind {
+  const kind = INPUT_KINDS.get(takes);
+  if (kind === undefined) {
+    throw new Failure("input-unknown", { detail: takes });
+  }
+  return kind;
 }
 
 /** What is shown with any answers. */
@@ -130,25 +147,22 @@ class Trial {
   readonly #status = statusLine("prediction-status");
   readonly #progress = make("progress", { max: 1, ariaLabel: "Progress", hidden: true });
   readonly #answer = make("div", { className: "answer" });
-  readonly #stage: Stage | null = null;
+  #input: HTMLElement;
+  #stage: Stage | null = null;
   #given: Given | null = null;
   #device: Promise<OnDevice> | null = null;
   /** Aborted when the answer that is being computed is no longer wanted. */
   #turn = new AbortController();
 
+  /** `replaced` is called with each later version that this trial finds live. */
   constructor(
     private readonly screen: Screen,
-    private readonly task: ServedTask,
-    private readonly kind: InputKind,
+    private task: ServedTask,
+    private readonly replaced: (live: ServedTask) => void,
   ) {
-    const give = (given: Given | null) => {
-      this.#given = given;
-      this.#refresh();
-    };
     this.element = make("div", { className: "trial" });
-    const { element: input, stage = null } = kind.makeInput({ screen, task, give, again: () => this.#refresh() });
-    this.#stage = stage;
-    fill(this.element, input, card("Answer", this.#status, this.#progress, this.#answer));
+    this.#input = this.#makeInput();
+    fill(this.element, this.#input, card("Answer", this.#status, this.#progress, this.#answer));
     const about = this.#whereWords;
     about.id = newId();
     this.#switch.setAttribute("aria-describedby", about.id);
@@ -160,6 +174,57 @@ class Trial {
       this.#stopDevice();
     });
     this.#refresh();
+  }
+
+  #makeInput(): HTMLElement {
+    const { screen, task } = this;
+    const give = (given: Given | null) => {
+      this.#given = given;
+      this.#refresh();
+    };
+    const { element, stage = null } = kindOf(task).makeInput({ screen, task, give, again: () => this.#refresh() });
+    this.#stage = stage;
+    return element;
+  }
+
+  /**
+   * Change to the live version if it is another one, and let it answer `given` if that fits. A recording is over.
+   * Returns true if the caller's outcome is no longer wanted. Throws `Failure`.
+   */
+  async #changeToLive(given: Given | null, signal: AbortSignal): Promise<boolean> {
+    const earlier = this.task;
+    const live = await servedTask(this.screen.api, earlier.task);
+    if (signal.aborted || live.version === earlier.version) {
+      return signal.aborted;
+    }
+    this.#stopDevice();
+    this.replaced(live);
+    this.task = live;
+    this.#showSwitch();
+    const fits = hasSameControls(earlier, live);
+    if (!fits) {
+      const input = this.#makeInput();
+      copyEntries(this.#input, input);
+      this.#input.replaceWith(input);
+      [this.#input, this.#given] = [input, null];
+    }
+    if (given?.live) {
+      return false;
+    }
+    if (fits || given === null) {
+      this.#refresh();
+      return true;
+    }
+    this.#say(`No answer: version ${live.version} has gone live, and takes other input. Check yours, and try again.`);
+    if (given.file === null && hasSameColumns(earlier, live)) {
+      this.#input.querySelector<HTMLElement>("[type=submit]")?.click();
+    }
+    return true;
+  }
+
+  /** Like `#changeToLive`, after an answer by `version`. */
+  async #isOutdated(version: string, given: Given, signal: AbortSignal): Promise<boolean> {
+    return version !== String(this.task.version) && (await this.#changeToLive(given, signal));
   }
 
   #switched(): void {
@@ -187,16 +252,20 @@ class Trial {
     if (task.not_in_browser !== null) {
       return messageFor(new Failure(`model-${task.not_in_browser}`)).text;
     }
-    return this.kind.takesOnlyFiles?.(task) ? ONLY_FILES : null;
+    return kindOf(task).takesOnlyFiles?.(task) ? ONLY_FILES : null;
   }
 
   #refresh(): void {
+    this.#showSwitch();
+    void this.screen.change(() => this.screen.load(() => this.#answerIt()));
+  }
+
+  #showSwitch(): void {
     const { checked } = this.#switch;
     this.element.classList.toggle("on-device", checked);
     // A switch that is on stays on until the user allows input to be sent.
     this.#switch.disabled = !checked && this.#obstacle !== null;
     setText(this.#whereWords, this.#describeSwitch());
-    void this.screen.change(() => this.screen.load(() => this.#answerIt()));
   }
 
   #describeSwitch(): string {
@@ -228,6 +297,11 @@ class Trial {
       const failure = failureOf(error);
       given?.live?.stop();
       this.#say(this.#answer.hasChildNodes() ? "Stopped. These are the answers until then." : "No answer.");
+      // The service may have refused the input because it is for an earlier version.
+      const isRefused = failure.kind === "input-invalid" && !this.#switch.checked && !given?.live;
+      if ((failure.kind === "version-replaced" || isRefused) && (await this.#changeToLive(given, signal))) {
+        return;
+      }
       if (given === null || !OF_INPUT.test(failure.kind)) {
         this.#stopDevice();
         throw failure;
@@ -242,7 +316,7 @@ class Trial {
       this.#say("No answer while On this device is switched on. Nothing was sent.");
       return;
     }
-    const ask = onDevice ? await this.#askDevice() : askService(this.screen.api, this.task);
+    const ask = onDevice ? await this.#askDevice(given !== null) : askService(this.screen.api, this.task);
     signal.throwIfAborted();
     if (given === null) {
       this.#say(onDevice ? `Version ${this.task.version} is ready on this device.` : BEFORE);
@@ -252,7 +326,7 @@ class Trial {
     const input = await given.read();
     signal.throwIfAborted();
     if ("options" in input) {
-      await this.#answerFile(input, signal);
+      await this.#answerFile(given, input, signal);
       return;
     }
     const askPatiently = async (part: Input, showsProgress = false) => {
@@ -270,13 +344,16 @@ class Trial {
     };
     if ("parts" in input) {
       await this.#follow(input, askPatiently, signal);
-    } else {
-      this.#show(given, input, await askPatiently(input, true));
+      return;
+    }
+    const outcome = await askPatiently(input, true);
+    if (!(await this.#isOutdated(outcome.version, given, signal))) {
+      this.#show(given, input, outcome);
     }
   }
 
   /** Show nothing of a file until all of it is answered, because a fault in any row refuses it. */
-  async #answerFile(chosen: ChosenFile, signal: AbortSignal): Promise<void> {
+  async #answerFile(given: Given, chosen: ChosenFile, signal: AbortSignal): Promise<void> {
     const [{ task }, { name }] = [this, chosen.file];
     const answered = new AnsweredFile(task);
     let patience: ReturnType<typeof setTimeout> | undefined;
@@ -306,6 +383,9 @@ class Trial {
     }
     signal.throwIfAborted();
     const { timeline, first, count, lines, notes, version } = answered;
+    if (await this.#isOutdated(version, given, signal)) {
+      return;
+    }
     const shown = { file: name, notes, version, writeCsv: () => new Blob(answered.csv) };
     if (timeline.count > 0) {
       this.#showTimeline(timeline, shown);
@@ -366,7 +446,9 @@ class Trial {
     ]);
   }
 
-  async #askDevice(): Promise<Ask> {
+  /** A model that starts has just been checked. One that runs is checked again for each new input. */
+  async #askDevice(hasInput: boolean): Promise<Ask> {
+    const isDue = hasInput && this.#device !== null;
     this.#say("Starting the model...");
     const starting: Promise<OnDevice> =
       this.#device ??
@@ -376,7 +458,11 @@ class Trial {
         }
       });
     this.#device = starting;
-    return (await starting).ask;
+    const { ask, checkLive } = await starting;
+    if (isDue) {
+      await checkLive({ isDue });
+    }
+    return ask;
   }
 
   #show({ file }: Given, input: Input, { answers, outliers = [], notes, version }: Outcome): void {
