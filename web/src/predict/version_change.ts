@@ -26,5 +26,7 @@ export function copyEntries(from: HTMLElement, to: HTMLElement): void {
 
 function findControls(root: HTMLElement): ReadonlyMap<string, { value: string }> {
   const controls = root.querySelectorAll<HTMLInputElement>(".field :is(input, textarea, select)");
-  return new Map([...controls].map((one) => [`${one.tagName} ${one.labels?.[0]?.textContent}`, one]));
+  // A control's own list of labels is empty until it is part of the page.
+  const labelOf = (control: Element) => control.closest(".field")?.querySelector("label")?.textContent;
+  return new Map([...controls].map((one) => [`${one.tagName} ${labelOf(one)}`, one]));
 }
