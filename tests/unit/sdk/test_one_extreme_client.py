@@ -72,6 +72,7 @@ MADE_OF_THESE = {
     "GET /device/site/work",
     "GET /device/site/program",
     "GET /device/models/{task}",
+    "GET /prediction-files/{file}",
 }
 #: A client gets only the state of its own update, and what `GET /runs/{run}` shows of the run.
 OF_OWN_UPDATE = {"GET /rounds/{id}/outcome"}
