@@ -233,7 +233,11 @@ def draw_patients(count: int, seed: int) -> tuple[pd.DataFrame, np.ndarray]:
 def test_a_generated_classifier_gives_the_true_risks_of_the_young_the_old_and_a_rare_group(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(secrets, "token_bytes", np.random.default_rng(0).bytes)
-    draw_patients(7500, 0)[0].to_csv("rows.csv", index=False)
+    rows, own_risks = draw_patients(7500, 2)
+    is_rare = rows["condition"] == 1
+    # The group has about 230 rows. A draw whose deaths differ from their risk by chance could not teach it.
+    assert (rows["death"][is_rare] == "yes").mean() == pytest.approx(own_risks[is_rare].mean(), rel=0.1)
+    rows.to_csv("rows.csv", index=False)
     new, risks = draw_patients(5000, 1)
     new[:300].to_csv("test.csv", index=False)
     public = {"label_column": "death", "classes": ["no", "yes"], "bounds": {"age": (50, 100), "condition": (0, 1)}}
