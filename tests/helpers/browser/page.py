@@ -20,6 +20,8 @@ document.addEventListener("securitypolicyviolation", (event) =>
 FAILED = re.compile(r"Failed to load resource: .*?(?:status of (?P<status>\d+)|(?P<network>net::\w+))")
 #: Playwright's message in contexts that block service workers.
 WITHOUT_WORKER = "Service Worker registration blocked by Playwright"
+#: Chromium's message if the page is left for the sign-in while the app's icon is still loading.
+WITHOUT_ICON = "Error while trying to use the following icon from the Manifest"
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,8 @@ class Watch:
 
     def _said(self, message: ConsoleMessage) -> None:
         if message.type not in {"error", "warning"} or message.text == WITHOUT_WORKER:
+            return
+        if message.text.startswith(WITHOUT_ICON) and "code_challenge=" in message.location.get("url", ""):
             return
         failed = FAILED.search(message.text)
         if failed and (failed["status"] or failed["network"]) in self.expected:
