@@ -131,6 +131,8 @@ def federation(monkeypatch: pytest.MonkeyPatch, process: FakeProcess, tmp_path: 
     """Return the federation in the cloud of the data directory."""
     process.start(tmp_path / "cloud")
     made = memory_federation()
+    # This comes first. Imported under the next patch, the module would keep the fake for all later tests.
+    monkeypatch.setattr("edgetrain.sdk.connecting.connect_federation", lambda _connection: made)
     monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: made)
     return made
 
