@@ -37,7 +37,7 @@ export class ReviewQueue {
     return { following: Math.max(this.#listed.length - 1, 0), isComplete: this.#isComplete, skipped: this.#skipped };
   }
 
-  /** Return the first correction, which stays the first until `advance`; null if there is none. Throws `Failure`. */
+  /** Return the first correction, which stays the first until `advance`; null if none waits. Throws `Failure`. */
   async first(): Promise<Next | null> {
     const reviews = (await this.outbox.list()).filter((work) => work.kind === "review");
     for (const work of reviews) {

@@ -181,7 +181,7 @@ export class LocalDetector {
     return (kind === "offered" || kind === "failed") && this.models.standing(SMALL_TASK).kind === "unchecked";
   }
 
-  /** Run a task's stored version. Returns false if there is none, or if it does not start. */
+  /** Run a task's stored version. Returns false if it is missing or does not start. */
   async #run(task: string): Promise<boolean> {
     const kept = await this.models.find(task);
     if (kept !== null && task === this.#running?.task && kept.id === this.#running.kept.id) {

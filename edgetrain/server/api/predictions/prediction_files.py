@@ -71,7 +71,7 @@ def get_file_answers(runs: ObjectStore, now: Callable[[], float], request: Reque
 
 
 def delete_prediction_file(runs: ObjectStore, request: Request) -> Response:
-    """Delete a file and its answers, which also ends the work on it. It is no error if there is none."""
+    """Delete a file and its answers, which also ends the work on it. An unknown file is not an error."""
     parameters(request)
     _open(runs, request).delete()
     return Response(204, None, EMPTY)

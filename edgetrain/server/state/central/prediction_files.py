@@ -64,7 +64,7 @@ class PredictionFile:
             return None
 
     def refuse(self, refusal: FileRefusal) -> None:
-        """Replace the answers so far by the reason why there are none."""
+        """Store the reason for a refusal, and delete the answers so far."""
         write_record(self.runs, self._key("refusal.json"), refusal)
         self._delete("answers/")
 
