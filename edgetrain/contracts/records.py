@@ -90,6 +90,8 @@ class RunRow(Contract):
     #: The executions that owned the run before `execution_arn`.
     #: None of them can take it back, however late its StartRun is repeated.
     earlier_executions: tuple[str, ...] = ()
+    #: When the run was resumed during its present round, in seconds since 1970.
+    resumed_at: tuple[float, ...] = Field(default=(), exclude_if=lambda times: not times)
     #: True if sites or devices report the metrics of each round's model, which they do in the next round.
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
     promotion: RunPromotion | None = optional("The decision about `model_version`, if the run has `promote`.")

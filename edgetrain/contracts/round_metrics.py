@@ -23,6 +23,7 @@ from pydantic import Field
 from edgetrain.contracts.assessment import Assessment, Caveats
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
 from edgetrain.contracts.omissions import Omissions
+from edgetrain.contracts.pauses import Pause
 from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.probabilities import THRESHOLDS_SINCE, WEIGHTS_OF
 from edgetrain.contracts.quality import Findings
@@ -187,6 +188,7 @@ class EvaluatedRound(Contract):
     metrics: dict[str, float]
     # In seconds since 1970.
     evaluated_at: float
+    pauses: tuple[Pause, ...] = Field(default=(), exclude_if=lambda pauses: not pauses)
     clients: tuple[ClientEvaluation, ...] = ()
     # By metric: how `clients` differ with the global model, and with their personal models.
     spread: dict[str, MetricSpread] = Field(default_factory=dict)

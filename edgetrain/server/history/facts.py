@@ -34,7 +34,7 @@ from edgetrain.server.history.rounds import RoundInProgress, RoundSummary
 class CountedRound:
     """The work that a round has caused, from which its cost is computed. The round may be closed, open or planned.
 
-    Times are seconds since 1970, UTC.
+    Times are seconds since 1970, UTC. Those before a pause are moved past it.
 
     Attributes:
         clients: The clients that were asked to train.

@@ -39,6 +39,7 @@ from edgetrain.contracts import (
     UpdateEntry,
 )
 from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
+from edgetrain.contracts.pauses import skip_pauses
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.round_metrics import locate_results
 from edgetrain.contracts.rounds import is_remote
@@ -207,9 +208,9 @@ def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord,
         state_arrays=len(closed.state),
         client_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values()),
         update_bytes=sum(receipt.size for receipt in sealed.accepted) if sealed else None,
-        started_at=closed.started_at,
-        sealed_at=sealed.sealed_at if sealed else None,
-        closed_at=closed.closed_at,
+        started_at=skip_pauses(closed.started_at, finished.pauses),
+        sealed_at=skip_pauses(sealed.sealed_at, finished.pauses) if sealed else None,
+        closed_at=skip_pauses(closed.closed_at, finished.pauses),
         evaluated_at=finished.evaluated_at,
         device_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values() if is_remote(receipt.kind)),
         tallies=sum(receipt.can_measure for receipt in receipts.values()),

@@ -25,6 +25,7 @@ from edgetrain.contracts import (
     TicketRow,
     UpdateEntry,
 )
+from edgetrain.contracts.pauses import Pause, skip_pauses
 from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.errors import ObjectNotFound
 from edgetrain.server.state.fleet.tickets import TicketStore
@@ -69,7 +70,7 @@ class RoundSummary:
     metrics_deviation: float | None = None
     #: In a private run: what goes with `metrics`, if its model may be the published one.
     private_results: PrivateResults | None = None
-    #: From the selection of its clients to the evaluation of its model, or else to its closing.
+    #: From the selection of its clients to the evaluation of its model, or else to its closing, without its pauses.
     seconds: float = 0.0
     #: In a private run: the run's privacy loss until the end of this round.
     epsilon: float | None = None
@@ -96,6 +97,7 @@ def summary_of(
     measured = [record for record in (evaluated, reported) if record is not None]
     scored = next((record for record in measured if record.metrics), None)
     ended_at = closed.closed_at if evaluated is None else evaluated.evaluated_at
+    pauses = () if evaluated is None else evaluated.pauses
     return RoundSummary(
         number=closed.round,
         updates=by_kind(closed.updates),
@@ -111,7 +113,7 @@ def summary_of(
         personal_spread=next((record.personal_spread for record in measured if record.personal_spread), {}),
         reported=reported,
         has_reported_metrics=reported is not None and not (evaluated and evaluated.metrics),
-        seconds=max(0.0, ended_at - closed.started_at),
+        seconds=max(0.0, ended_at - skip_pauses(closed.started_at, pauses)),
         epsilon=None if closed.privacy is None else closed.privacy.epsilon,
         model_privacy=None if closed.privacy is None else closed.privacy.model,
     )
@@ -134,12 +136,13 @@ class FinishedRound:
     evaluated_at: float | None = None
     #: Whether the metrics of sites or devices are still to come.
     awaits_metrics: bool = False
+    pauses: tuple[Pause, ...] = ()
 
     @classmethod
     def of(cls, record: EvaluatedRound, reported: ReportedRound | None = None) -> Self:
         """Return an evaluated round."""
         summary = summary_of(record.closed, record, reported)
-        return cls(record.closed, summary, record.evaluated_at, record.is_reported and reported is None)
+        return cls(record.closed, summary, record.evaluated_at, record.is_reported and reported is None, record.pauses)
 
 
 @dataclass(frozen=True)

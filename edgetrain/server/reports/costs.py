@@ -299,10 +299,10 @@ def _state_table(n: _Counts, run_input: RunInput) -> tuple[CostLine, ...]:
         ),
         CostLine(
             "DynamoDB, reads",
-            3 * n.clients + 3 * n.refused + n.rounds + 6,
+            3 * n.clients + 3 * n.refused + 2 * n.rounds + 6,
             prices.DYNAMODB_READ_UNIT,
             f"{n.clients:,} clients x 3 (receipts: while training, "
-            f"and twice while sealing) + {n.refused:,} refused x 3 (why) + {n.rounds:,} rounds + 6 of the run",
+            f"and twice while sealing) + {n.refused:,} refused x 3 (why) + {n.rounds:,} rounds x 2 + 6 of the run",
         ),
     )
 

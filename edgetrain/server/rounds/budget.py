@@ -1,8 +1,11 @@
 """Track the cost of a run that has a budget, and decide whether it can afford another round."""
 
+from collections.abc import Sequence
+
 from edgetrain import keys
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClosedRound, EvaluatedRound, RoundCost, RunRecord, SealedRound
+from edgetrain.contracts.pauses import Pause, skip_pauses
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.server.history.facts import CountedRound
 from edgetrain.server.reports import prices
@@ -11,7 +14,9 @@ from edgetrain.server.rounds.shared import RoundStores, read_exchanged_spec
 from edgetrain.storage.base import read_record
 
 
-def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRound, evaluated_at: float) -> RoundCost:
+def compute_running_cost(
+    stores: RoundStores, run: RunRecord, closed: ClosedRound, evaluated_at: float, pauses: Sequence[Pause] = ()
+) -> RoundCost:
     """Return the cost of the round whose model was just evaluated, and the run's total so far."""
     sealed = read_record(stores.runs, keys.sealed_round(run.run_id, closed.round), SealedRound)
     accepted = {entry.client for entry in closed.updates}
@@ -26,9 +31,9 @@ def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRoun
             one.seconds or 0.0 for one in sealed.accepted if one.client in accepted and not is_remote(one.kind)
         ),
         update_bytes=None,
-        started_at=closed.started_at,
-        sealed_at=sealed.sealed_at,
-        closed_at=closed.closed_at,
+        started_at=skip_pauses(closed.started_at, pauses),
+        sealed_at=skip_pauses(sealed.sealed_at, pauses),
+        closed_at=skip_pauses(closed.closed_at, pauses),
         evaluated_at=evaluated_at,
         # The number of accepted clients that also measure the model.
         tallies=sum(receipt.can_measure for receipt in sealed.accepted),

@@ -43,9 +43,11 @@ from edgetrain.contracts import (
     RunPosition,
     RunRecord,
     RunRow,
+    SealedRound,
     TaskSpec,
 )
 from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.pauses import Pause, find_pauses, skip_pauses
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.round_metrics import BestRound
 from edgetrain.contracts.single_examples import drop_examples
@@ -163,7 +165,8 @@ def evaluate_model(
         if run.may_go_back and _ends_run(stores, run, evaluated):
             evaluated = _add_decline(stores, programs, run, evaluated, assess)
         evaluated = write_record(stores.runs, key, evaluated)
-        stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
+        started_at = skip_pauses(evaluated.closed.started_at, evaluated.pauses)
+        stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - started_at)
     result = _find_latest_result(stores, run, request, evaluated)
     row = stores.state_table.change_run(run.run_id, lambda row: _advance_run_row(row, request.round, result))
     # A later repetition gives the same answer as the first attempt.
@@ -231,7 +234,8 @@ def _advance_run_row(row: RunRow, number: int, result: RowResult | None) -> RunR
     """
     results = (one for one in (row.result, result) if one is not None)
     newest = max(results, key=lambda one: one.round, default=None)
-    return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
+    advanced = {"rounds_done": number, "resumed_at": ()} if number > row.rounds_done else {}
+    return row.model_copy(update={**advanced, "result": newest})
 
 
 def _record_final_quality(
@@ -352,6 +356,15 @@ def _collect_client_tallies(
     return {test.client: tally for test, tally in zip(tests, tallies, strict=True)}
 
 
+def _find_round_pauses(stores: RoundStores, run: RunRecord, closed: ClosedRound) -> tuple[Pause, ...]:
+    """Return the pauses of a round that is about to be evaluated."""
+    resumed_at = stores.state_table.run(run.run_id).resumed_at
+    if not resumed_at:
+        return ()
+    sealed = read_record(stores.runs, keys.sealed_round(run.run_id, closed.round), SealedRound)
+    return find_pauses((closed.started_at, sealed.sealed_at, closed.closed_at), resumed_at)
+
+
 def _evaluate_round(
     stores: RoundStores,
     sessions: ClientSessions,
@@ -363,13 +376,20 @@ def _evaluate_round(
 ) -> EvaluatedRound:
     """Measure the model of round `number`, and return the record with its metrics, cost and the best round so far."""
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
+    pauses = _find_round_pauses(stores, run, closed)
     change = find_threshold_change(stores, run, number)
     run = apply_threshold_change(run, change)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
-        cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now)
+        cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now, pauses)
         return EvaluatedRound(
-            closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported, threshold_change=change
+            closed=closed,
+            metrics={},
+            evaluated_at=now,
+            pauses=pauses,
+            cost=cost,
+            is_reported=run.is_reported,
+            threshold_change=change,
         )
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
@@ -423,10 +443,13 @@ def _evaluate_round(
         closed=closed,
         metrics=metrics,
         evaluated_at=evaluated_at,
+        pauses=pauses,
         clients=clients,
         spread=spread_of(clients),
         personal_spread=personal_spread_of(clients),
-        cost=None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, evaluated_at),
+        cost=None
+        if run.input.budget_dollars is None
+        else compute_running_cost(stores, run, closed, evaluated_at, pauses),
         statistics=statistics,
         importance=dict([*rank_columns(program.spec, model, program).items()][: limits.MAX_RANKED_COLUMNS]) or None,
         min_score=min_score,

@@ -101,7 +101,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         require_privacy(stores, record.input)
         check_resumed_masks(record, given)
     row = stores.state_table.change_run(
-        run_id, lambda row: _take_over_run(request.execution_arn, run_input.rounds, row)
+        run_id, lambda row: _take_over_run(request.execution_arn, run_input.rounds, row, clock())
     )
     if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
         # The run is complete, or its `budget_dollars` do not cover another round. Only this copy of the row is changed,
@@ -294,7 +294,7 @@ def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | No
     )
 
 
-def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
+def _take_over_run(execution_arn: str, rounds: int, row: RunRow, now: float) -> RunRow:
     """Return the run's row with this execution as its owner, and with at least `rounds` rounds to do.
 
     A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already
@@ -310,7 +310,7 @@ def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
     if 0 < number < owner_number:
         # This execution was stopped during this step, and the later one that resumed the run was quicker.
         return row
-    row = row.model_copy(update={"rounds": max(rounds, row.rounds)})
+    row = row.model_copy(update={"rounds": max(rounds, row.rounds), "resumed_at": (*row.resumed_at, now)})
     taken_over = {"status": "RUNNING", "execution_arn": execution_arn, "error": None, "cause": None}
     return row.model_copy(update={**taken_over, "earlier_executions": (*row.earlier_executions, row.execution_arn)})
 
