@@ -185,6 +185,7 @@ DEFAULT_VERSIONS_PAGE: Final = 20
 
 # Runs through the API.
 RUNS_PAGE: Final = 20
+COMPARED_RUNS: Final = 8  # whose rounds one request returns
 OVERVIEW_RUNS: Final = 1_000  # that an overview reads in addition to the newest runs
 #: The largest page of a run's rounds. Here and below, `_PAGE` counts the items of one reply.
 ROUNDS_PAGE: Final = 100

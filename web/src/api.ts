@@ -4,9 +4,10 @@ import { type Fields, fields, list, number, text, Unexpected } from "./checks";
 import type { LabelledBox } from "./correction/geometry";
 import type { ReviewWork } from "./correction/saved_work";
 import type { Detection } from "./detection/boxes";
-import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
+import { Failure, failureOf, type Kinds, networkFailure, replyFailure } from "./failures";
 import type { Size } from "./image";
 import { NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
+import { choosePause, sleep } from "./retrying";
 
 /** Provides the access token for requests. */
 export interface Signer {
@@ -70,6 +71,11 @@ export interface ModelFile {
   readonly size: number;
 }
 
+interface Reply {
+  readonly body: unknown;
+  readonly headers: Headers;
+}
+
 /** Failure kinds for the status codes of the review routes. */
 const REVIEWING = { 403: "not-a-reviewer", 404: "feedback-gone", 409: "already-reviewed" } as const;
 
@@ -79,6 +85,7 @@ export class Api {
     private readonly signer: Signer,
     private readonly fetching: typeof fetch = (...request) => fetch(...request),
     private readonly online: () => boolean = () => navigator.onLine,
+    private readonly pause: (milliseconds: number) => Promise<void> = sleep,
   ) {}
 
   /**
@@ -219,8 +226,23 @@ export class Api {
   /** Send a request with the access token. The returned body is null if the response is empty or not JSON.
    *
    * `kinds` maps error codes and status codes of this route to failure kinds, if they differ from the defaults.
+   * A request that cannot change anything twice is repeated a few times while the service is busy.
    */
-  async call(path: string, request: RequestInit = {}, kinds: Kinds = {}): Promise<{ body: unknown; headers: Headers }> {
+  async call(path: string, request: RequestInit = {}, kinds: Kinds = {}): Promise<Reply> {
+    for (let failures = 1; ; failures += 1) {
+      try {
+        return await this.#send(path, request, kinds);
+      } catch (error) {
+        const milliseconds = choosePause(request, failureOf(error), failures);
+        if (milliseconds === null) {
+          throw error;
+        }
+        await this.pause(milliseconds);
+      }
+    }
+  }
+
+  async #send(path: string, request: RequestInit, kinds: Kinds): Promise<Reply> {
     const headers = new Headers(request.headers);
     headers.set("authorization", `Bearer ${await this.signer.accessToken()}`);
     let reply: Response;

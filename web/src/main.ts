@@ -9,7 +9,7 @@ import { Detectors } from "./detectors";
 import { LiveModels } from "./device/live_models";
 import { LocalDetector } from "./device/local_detector";
 import { deleteModels } from "./device/store";
-import { failureOf, networkFailure } from "./failures";
+import { Failure, failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
 import { linkTo, type PlaceName } from "./links";
 import { isReachable } from "./offline/keeping";
@@ -86,7 +86,13 @@ function showApp(config: Config, session: Session, notice: Notice): void {
     // Nobody can sign in without a network, but the person who stays can go on detecting.
     addEventListener("offline", () => void session.resumeOffline().then(() => session.person && location.reload()));
   }
-  const places = new Places(open, linkTo(signedIn && !context.rights.operates ? "detection" : "overview"));
+  const landing = linkTo(signedIn && !context.rights.operates ? "detection" : "overview");
+  const places = new Places(open, landing, (place) => {
+    // Whoever is signed out gets the sign-in, and then the place.
+    if (signedIn) {
+      notice.show(new Failure(place === "review" ? "not-a-reviewer" : "not-an-operator"));
+    }
+  });
   ending.stop = () => {
     learn.leave();
     places.close();

@@ -20,6 +20,8 @@ export class Places {
   constructor(
     private readonly open: readonly Place[],
     private readonly landing: string,
+    /** Called after the landing was shown for a place that is not open. */
+    private readonly refused: (place: PlaceName) => void,
   ) {
     addEventListener("hashchange", () => {
       this.#go();
@@ -47,6 +49,9 @@ export class Places {
     const next = this.open.find(({ name }) => name === link?.place);
     if (link === null || next === undefined) {
       this.#go(this.landing);
+      if (link !== null) {
+        this.refused(link.place);
+      }
       return;
     }
     this.#shown?.left?.();

@@ -43,6 +43,35 @@ export async function poll(
   }
 }
 
+/** A request is sent at most this often. The pauses then add up to between 2 and 4 seconds, or what the service asks for. */
+const MAX_ATTEMPTS = 5;
+const FIRST_MILLISECONDS = 250;
+/** If the service asks for a longer pause, the user is told so instead. */
+const MAX_SILENT_SECONDS = 5;
+
+/**
+ * Return the milliseconds after which a failed request is sent again, or null if it is not.
+ *
+ * A read is repeated while the service is throttled. A change with an id is also repeated if its reply was lost.
+ */
+export function choosePause(request: RequestInit, { kind, facts }: Failure, failures: number): number | null {
+  const { status, seconds = 0 } = facts;
+  const isThrottled = status === 429 || status === 503;
+  const isLost = kind === "unreachable" || status === 502 || status === 504;
+  const mayRepeat = new Headers(request.headers).has("idempotency-key")
+    ? isThrottled || isLost
+    : isThrottled && (request.method ?? "GET") === "GET";
+  if (!mayRepeat || failures >= MAX_ATTEMPTS || seconds > MAX_SILENT_SECONDS || request.signal?.aborted) {
+    return null;
+  }
+  // Random pauses keep the requests that were throttled together from returning together.
+  return Math.max(seconds * 1000, (FIRST_MILLISECONDS * 2 ** (failures - 1) * (1 + Math.random())) / 2);
+}
+
+export function sleep(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}
+
 /** Step Functions may not show an execution for some time after its start (`UNSEEN_SECONDS` in the Python package). */
 const UNSEEN_SECONDS = 60;
 
@@ -59,7 +88,7 @@ export async function askUntilKnown<T>(ask: () => Promise<T>, startedAt = 0): Pr
         throw error;
       }
     }
-    await new Promise((resolve) => setTimeout(resolve, 1000));
+    await sleep(1000);
   }
 }
 
@@ -82,7 +111,7 @@ export async function askUntilStarted<T>(ask: () => Promise<T>, isWanted: () => 
       if (!isStarting || Date.now() + milliseconds > deadline) {
         throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, milliseconds));
+      await sleep(milliseconds);
       if (!isWanted()) {
         throw error;
       }

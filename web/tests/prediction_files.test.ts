@@ -71,7 +71,9 @@ test.each([
   [409, "version_changed", "version-changed"],
   [413, "input_too_large", "input-too-large"],
 ])("the refusal %d %s is final", async (status, code, kind) => {
-  const { requests, parts } = ask({ "part=0": [Response.json({ error: { code, message: "no" } }, { status })] });
+  // The service keeps a file's refusal, and gives it to each of the five attempts of a read.
+  const refusals = Array.from({ length: 5 }, () => Response.json({ error: { code, message: "no" } }, { status }));
+  const { requests, parts } = ask({ "part=0": refusals });
   await expect(parts).rejects.toMatchObject({ kind });
   await vi.waitFor(() => expect(requests.slice(-2)).toEqual(["part=0", "delete"]));
 });

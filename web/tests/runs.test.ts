@@ -79,8 +79,10 @@ function progressWith(run: object, live: object | null = null) {
   return runs.progress("first", 0);
 }
 
-/** Watch a run until it has ended. Returns all updates, failures and pauses. */
-async function watched(signal = new AbortController().signal, resumed = false) {
+/** Watch runs until the watcher expects no change. Returns all updates, failures and earlier pauses. */
+async function watched(leaving = new AbortController().signal, resumed = false, others: readonly string[] = []) {
+  const idle = new AbortController();
+  const signal = AbortSignal.any([leaving, idle.signal]);
   const updates: WatchedRun[] = [];
   const failures: Failure[] = [];
   const pauses: number[] = [];
@@ -88,8 +90,12 @@ async function watched(signal = new AbortController().signal, resumed = false) {
     updated: (run: WatchedRun) => updates.push(run),
     disconnected: (failure: Failure) => failures.push(failure),
   };
-  await watchRun(runs, "first", resumed, observer, signal, async (seconds) => {
-    pauses.push(seconds);
+  await watchRun(runs, ["first", ...others], resumed, observer, signal, async (seconds) => {
+    if (seconds === 30) {
+      idle.abort();
+    } else {
+      pauses.push(seconds);
+    }
   });
   return { updates, failures, pauses };
 }
@@ -102,6 +108,22 @@ test("polls a run until it has ended, and requests each round once", async () =>
   expect(pauses, "finished rounds are requested immediately").toEqual([0, 3]);
 });
 
+test("follows further runs in the same request", async () => {
+  const other = (status: string, number: number) => ({
+    run: { ...RUN, run_id: "other", status },
+    rounds: [round(number, 0.1)],
+    after: number,
+    more: false,
+  });
+  service.answers = [
+    () => Response.json({ ...RESPONSES[2], beside: [other("RUNNING", 1)] }),
+    () => Response.json({ ...RESPONSES[2], rounds: [], beside: [other("SUCCEEDED", 2)] }),
+  ];
+  const { updates } = await watched(undefined, false, ["other"]);
+  expect(service.requests).toEqual(["GET /runs/first?beside=other%3A0", "GET /runs/first?after=3&beside=other%3A1"]);
+  expect(updates.at(-1)?.beside.map(({ rounds }) => rounds.map(({ round }) => round))).toEqual([[1, 2]]);
+});
+
 test("retries after failures, without losing rounds", async () => {
   service.answers.splice(
     1,
@@ -109,7 +131,7 @@ test("retries after failures, without losing rounds", async () => {
     () => {
       throw new TypeError("Failed to fetch");
     },
-    refusal(503, "storage_unavailable", "later"),
+    refusal(502, "bad_gateway", "later"),
   );
   const { updates, failures, pauses } = await watched();
   expect(failures.map(({ kind }) => kind)).toEqual(["unreachable", "busy"]);
@@ -173,13 +195,11 @@ test("fetches the list page by page", async () => {
   });
   await runs.page("first", selectionOf("lr", "result"));
   await runs.page(null, selectionOf("", "newest"));
-  await runs.differences(["a", "b"]);
   expect(service.requests).toEqual([
     "GET /runs",
     "GET /runs?next=first",
     "GET /runs?search=lr&sort=result&next=first",
     "GET /runs",
-    "GET /runs?ids=a%2Cb",
   ]);
 });
 

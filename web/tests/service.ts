@@ -20,7 +20,13 @@ export function fakeService(...bodies: readonly unknown[]): Service {
     return ((answers.length > 1 ? answers.shift() : answers[0]) as () => Response)();
   };
   const service: Service = {
-    api: new Api("", signer, answer, () => true),
+    api: new Api(
+      "",
+      signer,
+      answer,
+      () => true,
+      async () => undefined,
+    ),
     requests: [],
     answers: bodies.map((body) => () => Response.json(body)),
   };

@@ -23,6 +23,7 @@ NEXT: Final = "Value of `next` from the previous page"
 #: The pattern of a name or an id, or of a part of one. `PART_OF_NAME` is the same for a whole parameter.
 NAME: Final = "[A-Za-z0-9_-]{1,64}"
 PART_OF_NAME: Final = f"^{NAME}$"
+RUN_AFTER: Final = f"{NAME}(:[0-9]{{1,6}})?"
 #: These two types show a schema in the OpenAPI document, but accept any string. The route's handler checks the value,
 #: because a wrong task or version has an error code of its own.
 TaskName = Annotated[str, WithJsonSchema(TASK)]
@@ -143,6 +144,16 @@ class RunQuery(Contract):
     after: int | None = Field(
         default=None, ge=1, le=limits.MAX_ROUNDS, description="Value of `after` from the previous response"
     )
+    beside: str | None = Field(
+        default=None,
+        pattern=f"^{RUN_AFTER}(,{RUN_AFTER}){{0,{limits.COMPARED_RUNS - 2}}}$",
+        description="Further runs, separated by commas, each as `ID` or `ID:AFTER`",
+    )
+
+    def read_beside(self) -> dict[str, int]:
+        """Return the `after` of each further run."""
+        parts = (one.partition(":") for one in self.beside.split(",")) if self.beside else ()
+        return {run_id: int(after or 0) for run_id, _, after in parts}
 
 
 # Also the base of `DevicesQuery`, because sites and devices are listed alike.

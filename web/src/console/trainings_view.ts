@@ -4,6 +4,7 @@ import { linkTo, linkToTask } from "../links";
 import { make } from "../page/elements";
 import { counted } from "../page/words";
 import { chart, sample } from "./chart";
+import { Pager } from "./fleet/pager";
 import { VERDICT_TITLE, verdictParts } from "./models/verdict";
 import { measured, moment, plain } from "./numbers";
 import { badge, card, code, type Figure, facts, figures, hint, link, type Tone, toolbar, twoLines } from "./parts";
@@ -14,6 +15,7 @@ import { resultCell } from "./runs/run_list";
 import { markDeleted, STATUSES as RUN_STATUSES, settingsOf } from "./runs/words";
 import type { Screen } from "./screen";
 import { type Column, Table } from "./table";
+import { Updates } from "./tasks/updating";
 
 const STATUSES: Readonly<Record<Training["status"], readonly [string, Tone]>> = {
   ...RUN_STATUSES,
@@ -23,7 +25,6 @@ const STATUSES: Readonly<Record<Training["status"], readonly [string, Tone]>> = 
 };
 /** What is known about a training that has recorded no outcome. */
 const WITHOUT_OUTCOME: Readonly<Partial<Record<Training["status"], string>>> = {
-  RUNNING: "Reload the page to see whether it has ended.",
   ABORTED: "Its execution was stopped.",
   TIMED_OUT: "Its execution exceeded its time limit.",
   FAILED: "Its execution failed before it could record the reason.",
@@ -58,39 +59,67 @@ export async function showTrainings(screen: Screen, task: string | null = null):
   screen.name("Central trainings");
   const columns = COLUMNS.filter(({ title }) => task === null || title !== "Task");
   const table = new Table("Central trainings", columns, ({ training_id: id }) => id);
-  let loaded: TrainingList = { trainings: [], next: null };
-  const more = async () => {
-    const page = await fetchTrainings(screen, {
-      ...(task !== null && { task }),
-      ...(loaded.next !== null && { next: loaded.next }),
-    });
-    loaded = { trainings: [...loaded.trainings, ...page.trainings], next: page.next };
-    table.show(loaded.trainings);
-    older.hidden = page.next === null;
-  };
-  const older = screen.button("Show older trainings", more);
-  await more();
+  const pager = new Pager<Training>(async (_, next) => {
+    const page = await fetchTrainings(screen, { ...(task !== null && { task }), ...(next !== null && { next }) });
+    return { members: page.trainings, next: page.next, isComplete: true };
+  });
+  const newer = screen.button("Newer", () => pager.back().then(draw));
+  const older = screen.button("Older", () => pager.forward().then(draw));
   const about = "A central training uses all imported data on one machine. Start one with ";
-  const none = [
+  const none = hint(
     "There are no trainings yet. If central training is not deployed, add it with ",
     code("edgetrain deploy EdgetrainCentral"),
     ".",
-  ];
+  );
+  function draw(): void {
+    const { page, number } = pager;
+    const focused = document.activeElement;
+    table.show(page.members);
+    [none.hidden, newer.hidden, older.hidden] = [page.members.length > 0, number === 1, page.next === null];
+    if (focused instanceof HTMLElement && focused.hidden) {
+      (focused === newer ? older : newer).focus();
+    }
+  }
+  const updates = new Updates(screen);
+  await updates.follow(async () => {
+    await pager.update();
+    draw();
+    return pager.page.members.some(isRunning);
+  });
   screen.show(
     make("p", { className: "lead" }, about, code("edgetrain train"), "."),
-    card("All trainings", loaded.trainings.length === 0 && hint(...none), table.element, older),
+    updates.status,
+    card("All trainings", none, table.element, toolbar(newer, older)),
   );
+}
+
+function isRunning({ status }: Training): boolean {
+  return status === "RUNNING";
 }
 
 export async function showTraining(screen: Screen, id: string): Promise<void> {
   screen.name("Central training");
-  const [training] = (await fetchTrainings(screen, { id })).trainings;
+  const updates = new Updates(screen);
+  let shown: string | null = null;
+  await updates.follow(async () => {
+    const { trainings } = await fetchTrainings(screen, { id });
+    const [training] = trainings;
+    const state = `${training?.status} ${training?.history.length} ${training?.deleted_at}`;
+    if (state !== shown) {
+      shown = state;
+      drawTraining(screen, training, updates.status);
+    }
+    return trainings.some(isRunning);
+  });
+}
+
+function drawTraining(screen: Screen, training: Training | undefined, connection: HTMLElement): void {
   const all = link(linkTo("trainings"), "All trainings", "button");
   if (training === undefined) {
     screen.show(toolbar(hint("There is no such training."), all));
     return;
   }
-  const { task, status, version, why, verdict, history } = training;
+  const { training_id: id, task, status, version, why, verdict, history } = training;
   screen.name(nameTraining(training));
   screen.belongTo(task, "runs");
   const [about, shown] = [`Central training of ${task}. Started ${moment(training.started_at)}.`, figuresOf(training)];
@@ -100,6 +129,7 @@ export async function showTraining(screen: Screen, id: string): Promise<void> {
       all,
       version !== null && link(linkToTask(task, "versions"), "Model", "button"),
     ),
+    connection,
     shown.length > 0 && figures(shown),
     card(
       "Status",

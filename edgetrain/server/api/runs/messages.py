@@ -247,14 +247,24 @@ class LiveRound(Contract):
     waiting: Waiting | None = Field(default=None, description="Null unless it waits for devices, browsers or sites.")
 
 
-class WatchedRun(Contract):
-    """A run with its finished rounds and the round in progress."""
+class RunRounds(Contract):
+    """A run with its finished rounds."""
 
     run: RunEntry
     rounds: tuple[WatchedRound, ...] = Field(description="Rounds after `after`, one page at a time.")
     after: int = Field(ge=0, description="Send it with the next request to receive only new rounds.")
     more: bool = Field(description="True if there are more finished rounds, which can be requested at once.")
+
+
+class WatchedRun(RunRounds):
+    """A run with its finished rounds and the round in progress."""
+
     live: LiveRound | None
+    comparisons: tuple[RunEntry, ...] = Field(default=(), description="Those that it has caused, oldest first.")
+    beside: tuple[RunRounds, ...] = Field(default=(), description="Those of the runs of `beside` that exist.")
+    differences: tuple[Difference, ...] = Field(
+        default=(), description="With `beside`: the settings in which the runs differ."
+    )
 
 
 class RunCost(Contract):

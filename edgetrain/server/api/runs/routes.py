@@ -59,7 +59,9 @@ GET_RUN: Final = Function(
         runs=Objects(reads=(patterns.RUN, *RECORDS)),
         state_table=(
             Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
-            Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
+            Rows(
+                actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.CLIENT_ROWS, patterns.SITE_WORK)
+            ),
             Rows(actions=("GetItem", "Query"), partitions=(patterns.TICKETS,)),
             *READS_NUMBERS,
         ),

@@ -673,6 +673,20 @@ def test_metrics_of_devices_come_with_their_number_and_without_their_names(api: 
     assert not any(name in found.model_dump_json() for name in ("porch", "roof"))
 
 
+def test_one_request_follows_several_runs(api: Api) -> None:
+    for run_id, rate in (("a", 0.1), ("b", 0.2), ("c", 0.2)):
+        run = start(api, run_id, client={"learning_rate": rate})
+        run.evaluated(1, 0.5)
+        run.evaluated(2, rate)
+    together = watched(api, "a", "?after=1&beside=b,c:2,unknown")
+    alone = {run_id: watched(api, run_id, query) for run_id, query in (("a", "?after=1"), ("b", ""), ("c", "?after=2"))}
+    for one in (together, *together.beside):
+        expected = alone.pop(one.run.run_id)
+        assert (one.run, one.rounds, one.after) == (expected.run, expected.rounds, expected.after)
+    assert alone == {}
+    assert together.differences == listed(api, "?ids=a,b,c").differences != ()
+
+
 def test_comparisons_are_nested_under_numbered_runs(api: Api) -> None:
     for number in range(1, 23):
         api.clock += 1
@@ -688,6 +702,8 @@ def test_comparisons_are_nested_under_numbered_runs(api: Api) -> None:
     assert listed(api, "?view=nested&sort=name").total == 22
     assert listed(api, "?view=nested&task=another").total == 0
     assert watched(api, "r92-0a1b2c3d-live").run == first.comparisons[0]
+    api.federation.state_table.change_run("r92", lambda row: row.model_copy(update={"model_version": 4}))
+    assert watched(api, "r92").comparisons == first.comparisons
     assert (listed(api).total, listed(api).comparisons) == (23, ())
 
 

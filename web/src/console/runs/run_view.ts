@@ -108,7 +108,7 @@ class RunView {
     setText(this.#status, "Loading...");
   }
 
-  /** Follow the run until it ends. `resumed`: it was resumed a moment ago. */
+  /** Follow the run. `resumed`: it was resumed a moment ago. */
   async watch(resumed: boolean): Promise<void> {
     this.#polling.abort();
     if (this.screen.signal.aborted) {
@@ -121,7 +121,7 @@ class RunView {
       disconnected: (failure: Failure) => setText(this.#status, disconnectedWords(failure)),
     };
     await this.screen.load(() =>
-      watchRun(this.#runs, this.id, resumed, observer, signal).catch((error: unknown) => {
+      watchRun(this.#runs, [this.id], resumed, observer, signal).catch((error: unknown) => {
         setText(this.#status, "This run cannot be shown.");
         throw error;
       }),
@@ -130,12 +130,8 @@ class RunView {
 
   #update(watched: WatchedRun): void {
     const isFirst = this.#watched === null;
-    const hasEnded = watched.run.status !== "RUNNING" && watched.run.status !== this.#watched?.run.status;
-    const isAfterRounds = watched.run.status === "RUNNING" && watched.live === null;
     this.#watched = watched;
-    if (watched.run.rounds > 0 && watched.run.model_version !== null && (hasEnded || isAfterRounds)) {
-      void this.screen.load(() => this.#showComparisons());
-    }
+    this.#showComparisons(watched);
     if (isFirst) {
       this.screen.belongTo(watched.run.task, "runs");
       const current = () => (this.#watched ?? watched).run;
@@ -188,8 +184,7 @@ class RunView {
     }
   }
 
-  async #showComparisons(): Promise<void> {
-    const comparisons = await this.#runs.comparisons(this.id);
+  #showComparisons({ comparisons }: WatchedRun): void {
     if (JSON.stringify(comparisons) === this.#shownComparisons) {
       return; // the table keeps the focus
     }

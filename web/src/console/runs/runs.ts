@@ -45,18 +45,13 @@ export class Runs {
     return (await this.#request(path`/runs?view=brief&ids=${runs.join(",")}`, responses.RunList)).runs;
   }
 
-  /** Fetch the comparisons that a run has caused. */
-  async comparisons(run: string): Promise<readonly Run[]> {
-    return (await this.#request(path`/runs?view=nested&ids=${run}`, responses.RunList)).comparisons;
-  }
-
-  /** Fetch the settings in which runs differ. */
-  async differences(runs: readonly string[]): Promise<readonly Difference[]> {
-    return (await this.#request(path`/runs?ids=${runs.join(",")}`, responses.RunList)).differences;
-  }
-
-  progress(run: string, after: number): Promise<responses.WatchedRun> {
-    const route = after === 0 ? path`/runs/${run}` : path`/runs/${run}?after=${after}`;
+  /** Fetch a run's rounds after the round `after`, and likewise those of the runs `beside` it. */
+  progress(run: string, after: number, beside: ReadonlyMap<string, number> = new Map()): Promise<responses.WatchedRun> {
+    const query = new URLSearchParams({
+      ...(after > 0 && { after: String(after) }),
+      ...(beside.size > 0 && { beside: [...beside].map((one) => one.join(":")).join(",") }),
+    });
+    const route = path`/runs/${run}` + (query.size === 0 ? "" : `?${query}`);
     return askUntilKnown(() => this.#request(route, responses.WatchedRun), STARTED.get(run));
   }
 

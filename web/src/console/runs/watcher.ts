@@ -1,23 +1,30 @@
-/** Polls a run until it has ended. */
+/** Polls runs: often while one of them is running, and seldom afterwards, because anybody may resume it. */
 
 import type { Failure } from "../../failures";
 import { type Pause, poll } from "../../retrying";
-import type { Details, Live, Round, Run, Runs } from "./runs";
+import type { Details, Difference, Live, Round, Run, Runs } from "./runs";
 
-/** Seconds between two requests. */
+/** Seconds between two requests: while something is about to change, and otherwise. */
 const SECONDS = 3;
+const IDLE_SECONDS = 30;
 /**
  * Number of requests within which a resumed run has to be running again,
  * and the report of an ended one has to be stored.
  */
 const MAX_REQUESTS = 10;
 
-/** A run with all its rounds. */
-export interface WatchedRun {
+/** A run with all its finished rounds, in order. */
+export interface RunRounds {
   readonly run: Run;
-  /** The finished rounds, in order. */
   readonly rounds: readonly Round[];
+}
+
+export interface WatchedRun extends RunRounds {
   readonly live: Live | null;
+  readonly comparisons: readonly Run[];
+  /** Those of the further runs that exist, and the settings in which all differ. */
+  readonly beside: readonly RunRounds[];
+  readonly differences: readonly Difference[];
 }
 
 export interface Observer {
@@ -26,35 +33,40 @@ export interface Observer {
   disconnected(failure: Failure): void;
 }
 
-/** Poll a run until it has ended or `signal` is aborted. Throws a `Failure` that is not temporary.
+/** Poll a run, and `others` in the same request, until `signal` is aborted. Throws a `Failure` that is not temporary.
  *
  * Set `resumed` if the run was resumed a moment ago: it may take a while until its status is RUNNING again.
  */
 export async function watchRun(
   runs: Pick<Runs, "progress">,
-  id: string,
+  [id, ...others]: readonly [string, ...string[]],
   resumed: boolean,
   observer: Observer,
   signal: AbortSignal,
   pause?: Pause,
 ): Promise<void> {
   let remaining = resumed ? MAX_REQUESTS : 0;
-  let rounds: readonly Round[] = [];
-  let after = 0;
+  const known = new Map<string, { readonly rounds: readonly Round[]; readonly after: number }>();
+  const findAfter = (run: string) => known.get(run)?.after ?? 0;
+  const extend = ({ run, rounds: added, after }: RunRounds & { readonly after: number }): RunRounds => {
+    const rounds = [...(known.get(run.run_id)?.rounds ?? []), ...added];
+    known.set(run.run_id, { rounds, after });
+    return { run, rounds };
+  };
   const request = async (): Promise<number | null> => {
-    const progress = await runs.progress(id, after);
+    const progress = await runs.progress(id, findAfter(id), new Map(others.map((run) => [run, findAfter(run)])));
     if (signal.aborted) {
       return null;
     }
-    rounds = [...rounds, ...progress.rounds];
-    after = progress.after;
-    observer.updated({ run: progress.run, rounds, live: progress.live });
-    if (progress.more) {
+    const { live, comparisons, beside, differences } = progress;
+    observer.updated({ ...extend(progress), live, comparisons, beside: beside.map(extend), differences });
+    const all = [progress, ...beside];
+    if (all.some(({ more }) => more)) {
       return 0;
     }
-    const running = progress.run.status === "RUNNING";
+    const running = [...all.map(({ run }) => run), ...comparisons].some(({ status }) => status === "RUNNING");
     remaining = running ? 0 : remaining - 1;
-    return running || remaining > 0 ? SECONDS : null;
+    return running || remaining > 0 ? SECONDS : IDLE_SECONDS;
   };
   await poll(request, (failure) => observer.disconnected(failure), signal, pause);
 }
