@@ -25,6 +25,8 @@ from edgetrain.contracts import (
     TrainingInput,
 )
 from edgetrain.contracts.base import Document, optional
+from edgetrain.contracts.executions import TrainingStatus
+from edgetrain.contracts.listed.trainings import ABOUT_TRAINING_STATUS, TrainingEntry
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.verdicts import InterfaceChange, Verdict
 from edgetrain.errors import UsageError
@@ -224,7 +226,7 @@ class TrainingDocument(Document):
 
     training_id: str
     task: str
-    status: Literal["RUNNING", "PROMOTED", "REJECTED", "FAILED"]
+    status: TrainingStatus = Field(description=ABOUT_TRAINING_STATUS)
     input: TrainingInput = Field(description="The training's input, including all defaults.")
     dataset_id: str
     execution_arn: str
@@ -271,17 +273,10 @@ class TrainingDocument(Document):
         return self._saver.save(folder, format, **options)
 
 
-class TrainingSummary(Document):
+class TrainingSummary(TrainingEntry):
     """A line of `edgetrain trainings list`."""
 
-    training_id: str
-    task: str
-    status: Literal["RUNNING", "PROMOTED", "REJECTED", "FAILED"]
-    created_at: str
-    version: int | None
-    error: str | None
     execution_arn: str
-    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
 
 
 class TrainingsDocument(Document):

@@ -9,6 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from pydantic.json_schema import GenerateJsonSchema
+
 from edgetrain.common.whole_files import write_files
 from edgetrain.common.whole_folders import update_folder
 from edgetrain.contracts.schedules import SchedulesDocument
@@ -24,6 +26,15 @@ from edgetrain.sdk.sites.documents import SITE_DOCUMENTS
 from edgetrain.sdk.users.documents import USER_DOCUMENTS
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
+#: The name of a class that the API returns, too -> its public name in Python and in these schemas.
+PUBLIC_NAMES = {"DeviceEntry": "DeviceDocument", "DeviceModelEntry": "DeviceTask"}
+
+
+class _WithPublicNames(GenerateJsonSchema):
+    """Names the definitions of a schema by `PUBLIC_NAMES`."""
+
+    def normalize_name(self, name: str) -> str:
+        return super().normalize_name(PUBLIC_NAMES.get(name, name))
 
 
 def schemas() -> dict[str, dict[str, Any]]:
@@ -32,7 +43,8 @@ def schemas() -> dict[str, dict[str, Any]]:
     A field that is printed even if it is null is required. Only those that may be left out of a document are not.
     """
     return {
-        f"{name}.schema.json": {"$schema": DIALECT, **document.model_json_schema(mode="serialization")}
+        f"{name}.schema.json": {"$schema": DIALECT}
+        | document.model_json_schema(mode="serialization", schema_generator=_WithPublicNames)
         for name, document in (
             DOCUMENTS
             | COMPARISON_DOCUMENTS

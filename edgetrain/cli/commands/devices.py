@@ -105,16 +105,24 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             state = f"revoked {device.revoked_at}"
         elif device.suspended_at:
             state = f"suspended {device.suspended_at}"
-        if not device.tasks:
-            rows.append((device.name, device.device, state))
         # A device gets one row for each task. It is absent if a round has waited for it in vain.
+        reported = {report.task for report in device.tasks}
+        unreported = [training for training in device.training if training.task not in reported]
+        if not reported and not unreported:
+            rows.append((device.name, device.device, state))
+        for training in unreported:
+            absence = "absent" if training.is_absent else None
+            rows.append((device.name, device.device, state, training.task, None, None, absence, training.seen_at))
+        reasons += [
+            f"{device.name}, task {training.task}: it has missed a round, and has not returned since"
+            for training in device.training
+            if training.is_absent
+        ]
         for report in device.tasks:
             health = "absent" if report.is_absent and report.health == "healthy" else report.health
             shown = report.task, report.assigned_version, report.version, health, report.seen_at
             rows.append((device.name, device.device, state, *shown))
             reasons += [f"{device.name}, task {report.task}: {reason}" for reason in report.reasons]
-            if report.is_absent:
-                reasons.append(f"{device.name}, task {report.task}: it has missed a round, and has not returned since")
             # The summary is added unless it is missing, or already among the reasons.
             if report.drift_summary not in (None, *report.reasons):
                 reasons.append(f"{device.name}, task {report.task}: {report.drift_summary}")

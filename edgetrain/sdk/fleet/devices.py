@@ -11,67 +11,41 @@ A name can find several rows, because revoked devices keep theirs, and because a
 a name.
 """
 
+from collections.abc import Iterable
 from datetime import UTC, datetime
 
-from edgetrain.contracts import DeviceRow, ReportRow, Rollout
+from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import RolloutDocument
-from edgetrain.contracts.drift import SourceRow
 from edgetrain.errors import DataNotFound, DeviceNotFound
-from edgetrain.federated.fleet.health import assess_health
-from edgetrain.federated.fleet.rollouts import renumber_failure
 from edgetrain.ids import is_id
-from edgetrain.sdk.fleet.documents import (
-    DeviceDocument,
-    DevicesDocument,
-    DeviceTask,
-    RevokedDocument,
-)
+from edgetrain.sdk.fleet.documents import DevicesDocument, RevokedDocument
 from edgetrain.sdk.fleet.whole_fleets import is_fleet, refuse_fleet
+from edgetrain.server.history.devices import describe_devices
 from edgetrain.server.state.fleet.devices import DeviceStore
-from edgetrain.server.state.fleet.removals import format_time, revoke_device
+from edgetrain.server.state.fleet.removals import revoke_device
 from edgetrain.server.state.fleet.renaming import rename_device
-from edgetrain.server.state.fleet.task_devices import TaskDevice
 
 
-def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDocument:
-    """List all devices by name, with their last reports and their health."""
-    rollouts = {one.ordered.task: one for one in devices.rollouts()}
-    timestamp = (now or datetime.now(UTC)).timestamp()
-    # A device has one report for each task. `reports` has them by device, and `reporters` the devices' ids by task.
-    reports: dict[str, list[ReportRow]] = {}
-    reporters: dict[str, list[str]] = {}
-    for report in devices.reports():
-        reporters.setdefault(report.report.task, []).append(report.device)
-        reports.setdefault(report.device, []).append(report)
-    sources = {(row.source, row.task, row.version): row for row in devices.monitoring.list_sources()}
-    # A check-in is a device's last request for training work, which also shows when it was last seen.
-    check_ins = {(one.client, task): one for task, ids in reporters.items() for one in devices.check_ins(task, ids)}
+def list_devices(devices: DeviceStore, now: datetime | None = None, tasks: Iterable[str] = ()) -> DevicesDocument:
+    """List all devices by name. Their part in rounds is looked up for `tasks`, and for those on which any has reported.
 
-    def describe(device: DeviceRow, row: ReportRow) -> DeviceTask:
-        task = row.report.task
-        # `TaskDevice` combines the device's rows to find when it was last seen, and whether it is absent from rounds.
-        member = TaskDevice(device, row, check_ins.get((row.device, task)))
-        # A device without a version looks up version 0, which has no counts.
-        described = _task(row, rollouts.get(task), timestamp, sources.get((row.device, task, row.report.version or 0)))
-        seen = {"seen_at": format_time(member.seen_at), "is_absent": member.is_absent}
-        # `of_device` replaces the health of a revoked device by `revoked`.
-        return described.model_copy(update=seen).of_device(device)
-
+    Each kind of row is read as a whole, which takes fewer requests than the API's look-ups for a page of devices.
+    """
     rows = sorted((row for row in devices.devices() if not row.is_site), key=lambda row: (row.name, row.enrolled_at))
+    reports = devices.reports()
+    rollouts = devices.rollouts()
+    tasks = {*tasks, *(row.report.task for row in reports)}
+    entries = describe_devices(
+        rows,
+        reports=reports,
+        check_ins={task: devices.task_devices.read_all_check_ins(task) for task in tasks},
+        rollouts=rollouts,
+        sources=devices.monitoring.list_sources(),
+        now=(now or datetime.now(UTC)).timestamp(),
+    )
     return DevicesDocument(
-        devices=tuple(
-            DeviceDocument(
-                device=row.device,
-                name=row.name,
-                fleet=row.fleet,
-                enrolled_at=row.enrolled_at,
-                revoked_at=row.revoked_at,
-                suspended_at=row.suspended_at,
-                tasks=tuple(describe(row, one) for one in reports.get(row.device, [])),
-            )
-            for row in rows
-        ),
-        rollouts=tuple(map(RolloutDocument.of, rollouts.values())),
+        devices=entries,
+        rollouts=tuple(map(RolloutDocument.of, rollouts)),
         attention=tuple(devices.monitoring.list_attention()),
     )
 
@@ -165,24 +139,3 @@ def _require_enrolled(devices: DeviceStore, named: str) -> list[DeviceRow]:
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no enrolled device is named {named!r}: `edgetrain devices list` lists all devices")
     return found
-
-
-def _task(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceTask:
-    """Describe a device's last report on a task, with its health at the time `now`.
-
-    `rollout` is the task's roll-out, and `source` has the device's counts for the version that it runs.
-    """
-    report = row.report
-    return DeviceTask(
-        task=report.task,
-        version=report.version,
-        # A device names the signed order that failed, while operators know a roll-out by its number.
-        failure=renumber_failure(report.failure, rollout),
-        pictures=report.pictures,
-        errors=report.errors,
-        queued=report.queued,
-        reported_at=row.reported_at,
-        upgrade_for=row.upgrade_for,
-        lacks=row.lacks,
-        **assess_health(row, rollout, now, source).model_dump(),
-    )

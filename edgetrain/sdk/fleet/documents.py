@@ -9,47 +9,15 @@ The docstrings of these classes and the descriptions of their fields are publish
 
 from pydantic import Field
 
-from edgetrain.contracts import ClientKind, VersionFailure
+from edgetrain.contracts import ClientKind
 from edgetrain.contracts.base import Document
-from edgetrain.contracts.devices import DeviceHealth, EnrolmentDocument, Lack, RolloutDocument
+from edgetrain.contracts.devices import EnrolmentDocument, RolloutDocument
 from edgetrain.contracts.drift import Attention
+from edgetrain.contracts.listed.devices import DeviceEntry, DeviceModelEntry
 
-
-class DeviceDocument(Document):
-    """A device with its last report for each task."""
-
-    # `device` is its id, and `name` is what people call it.
-    device: str
-    name: str
-    fleet: str | None = Field(default=None, description="The fleet with whose code it has enrolled, if any.")
-    enrolled_at: str
-    revoked_at: str | None
-    suspended_at: str | None = Field(default=None, description="Since when an operator has suspended it.")
-    tasks: tuple["DeviceTask", ...]
-
-
-class DeviceTask(DeviceHealth, Document):
-    """A device's last report for a task."""
-
-    task: str
-    version: int | None = Field(description="The version that it runs; null if it has none yet.")
-    failure: VersionFailure | None = Field(
-        description="A version that failed on the device, according to its last report."
-    )
-    # The numbers of answered images, rows or arrays; of inputs on which the model failed; and of images that are
-    # waiting to be sent.
-    pictures: int
-    errors: int
-    queued: int
-    reported_at: str
-    seen_at: str | None = Field(default=None, description="When it last reported on the task, or asked for its work.")
-    is_absent: bool = Field(default=False, description="True if a round has waited for it in vain, until it returns.")
-    upgrade_for: int | None = Field(
-        default=None,
-        description="A version that it cannot run until Edgetrain is upgraded on it, or it gets what it `lacks`.",
-    )
-    # What the device needs for that version: ONNX Runtime, a later Edgetrain, or a feature of one.
-    lacks: Lack | None = None
+#: The public names of a device, and of its last report for a task.
+DeviceDocument = DeviceEntry
+DeviceTask = DeviceModelEntry
 
 
 class DevicesDocument(Document):

@@ -66,17 +66,20 @@ class Devices:
         return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
-        """Return the `devices` with their last reports.
+        """Return the `devices` as `GET /devices` does.
 
-        A device has, for each task, its `version`, `assigned_version`, `health` and `reasons`.
+        A device's `tasks` have its `version`, `assigned_version`, `health` and `reasons`.
+        Its `training` has its part in each task's rounds.
         """
         from edgetrain.sdk.fleet import devices
         from edgetrain.server.state.rejections import add_still_served
+        from edgetrain.server.state.trained_tasks import trained_tasks
 
         fleet = self._fleet()
-        listed = devices.list_devices(fleet)
+        models = self._session.federation.models
+        listed = devices.list_devices(fleet, tasks=trained_tasks(models))
         # A halted roll-out gets a warning if its version is still served.
-        rollouts = tuple(add_still_served(self._session.federation.models, fleet, one) for one in listed.rollouts)
+        rollouts = tuple(add_still_served(models, fleet, one) for one in listed.rollouts)
         return listed.model_copy(update={"rollouts": rollouts})
 
     def rename(self, device: str, name: str) -> None:

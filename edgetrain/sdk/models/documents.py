@@ -4,43 +4,27 @@ from typing import TYPE_CHECKING, Any, Self
 
 from pydantic import Field
 
-from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
+from edgetrain.contracts import FileEntry, Sha256
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.evaluations import EvaluationDocument
-from edgetrain.contracts.metrics import ABOUT_MEANS
+from edgetrain.contracts.listed.versions import Version
 from edgetrain.contracts.verdicts import Comparison, Verdict
-from edgetrain.models.evaluation.verdicts import verdict_on
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions
 
 
-class ModelVersion(Document):
+class ModelVersion(Version):
     """A published version."""
 
     task: str
-    version: int
-    created_at: str
-    metrics: dict[str, float]
-    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
-    lineage: dict[str, Any]
-    files: tuple[FileEntry, ...]
-    privacy: tuple[PrivacyCondition, ...] = Field(
-        default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
-    )
+    # The API's files lack their keys.
+    files: tuple[FileEntry, ...]  # type: ignore[assignment]
     is_live: bool = Field(default=False, description="True if it is the task's live version.")
     takes: str | None = optional("In `models show`: its input in words, if its task declares the kind.")
     monitoring: Monitoring | None = optional("In `models show`: its drift and its evaluations since it was published.")
     deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
-    verdict: Verdict | None = Field(default=None, description="How good the model is.")
-
-    @classmethod
-    def of(cls, manifest: Manifest, privacy: tuple[PrivacyCondition, ...] = ()) -> Self:
-        """Convert a manifest, without its format and the fields for devices."""
-        # `golden`, which is dropped below, has the expected detections with which a device tests a version.
-        derived = {"client_means": manifest.client_means, "privacy": privacy, "verdict": verdict_on(manifest)}
-        return cls.model_validate(manifest.model_dump(exclude={"format", "golden"}) | derived)
 
 
 class ModelsDocument(Document):

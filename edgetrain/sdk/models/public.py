@@ -61,13 +61,10 @@ class Models:
         Args:
             task: The task's name or file. Default: all tasks.
         """
-        from edgetrain.sdk.models.registry import describe_model, list_models
+        from edgetrain.sdk.models.registry import describe_models
 
         name = None if task is None else self._session.resolve_task_name(task)
-        federation = self._session.federation
-        return tuple(
-            describe_model(federation, manifest) for manifest in list_models(federation, name, with_deleted=True)
-        )
+        return describe_models(self._session.federation, name)
 
     def show(self, task: str | Path, version: int | None = None) -> "ModelVersion":
         """Return a version's metrics, origin and files, and in `monitoring` its drift and its evaluations.

@@ -16,15 +16,12 @@ from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import DataIndex, FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, ProgramInvalid
-from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.inputs.declarations import find_settings
-from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
-from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
+from edgetrain.server.history.versions import read_version
 from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version
-from edgetrain.server.state.lapses import apply_lapse
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.published_versions import read_manifests
 from edgetrain.storage.base import ObjectStore, find_record, read_record, sha256_of
@@ -63,23 +60,41 @@ def find_model(
     return newest
 
 
+def describe_models(federation: Federation, task: str | None = None) -> tuple[ModelVersion, ...]:
+    """Return the documents of a task's versions or of all, including deleted ones, by task and newest first."""
+    manifests = list(list_models(federation, task, with_deleted=True))
+    live = {name: _find_served_version(federation, name) for name in {manifest.task for manifest in manifests}}
+    return tuple(_describe_version(federation, manifest, live[manifest.task]) for manifest in manifests)
+
+
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
-    """Return a version's document, with what has happened since its publication, such as a promotion or a deletion."""
-    manifest = apply_lapse(manifest, federation.models.get)
+    """Return one version's document, with the input that it takes."""
+    document = _describe_version(federation, manifest, _find_served_version(federation, manifest.task))
+    return document.model_copy(update={"takes": _describe_input(federation, manifest)})
+
+
+def _find_served_version(federation: Federation, task: str) -> int | None:
+    """Return the version with which a task's endpoint answers, as `GET /models` does."""
+    if (pointer := read_served_pointer(federation.models, task)) is not None:
+        return pointer.version
+    # Before any promotion, the pretrained detector's own endpoint serves it as version 1.
+    return 1 if task == PRETRAINED_TASK and task in federation.outputs.endpoints else None
+
+
+def _describe_version(federation: Federation, manifest: Manifest, live: int | None) -> ModelVersion:
+    """Return a version as the API does for an operator, with its files' keys, and whether it is live or deleted."""
     lineage = manifest.lineage
     index = None
     # For a private version of an earlier release, the conditions of its epsilon are derived from its data set.
     if "epsilon" in lineage and "dataset_id" in lineage:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
-    pointer = read_served_pointer(federation.models, manifest.task)
-    is_live = pointer is not None and pointer.version == manifest.version
-    whole = add_attached_onnx(manifest, federation.models.get)
-    document = ModelVersion.of(whole, list_version_conditions(manifest, index))
-    verdict = append_caveats(document.verdict, read_onnx_caveats(whole, federation.models.get))
-    deleted_at = read_deletion_time(federation.models.get, manifest.task, manifest.version)
-    takes = _describe_input(federation, manifest)
-    return document.model_copy(
-        update={"is_live": is_live, "deleted_at": deleted_at, "verdict": verdict, "takes": takes}
+    get = federation.models.get
+    whole = add_attached_onnx(manifest, get)
+    return ModelVersion(
+        **dict(read_version(whole, get, names_sites=True, index=index)) | {"files": whole.files},
+        task=manifest.task,
+        is_live=manifest.version == live,
+        deleted_at=read_deletion_time(get, manifest.task, manifest.version),
     )
 
 

@@ -33,6 +33,7 @@ from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.listed.runs import BriefRun
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.trainers import TrainerSettings
@@ -215,19 +216,11 @@ class StartedDocument(Document):
     execution_arn: str
 
 
-class RunSummary(Document):
+class RunSummary(BriefRun):
     """A line of `edgetrain runs list`."""
 
-    run_id: str
-    task: str
-    status: Status
-    created_at: str
-    rounds_done: int
-    rounds: int
-    model_version: int | None = None
-    error: str | None = None
+    error: str | None = Field(default=None, description="Class name of the error, if the run failed.")
     execution_arn: str
-    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
 
 
 class RunsDocument(Document):

@@ -80,18 +80,7 @@ def list_runs(federation: Federation) -> Iterator[RunSummary]:
     for row in federation.state_table.runs():
         # `settled` may read the row again, so the progress is taken from `state.row`, which may be newer than `row`.
         state = settled(federation.state_table, federation.executions.describe, row)
-        yield RunSummary(
-            run_id=row.run_id,
-            task=row.task,
-            status=state.status,
-            created_at=row.created_at,
-            rounds_done=state.row.rounds_done,
-            rounds=row.rounds,
-            model_version=state.row.model_version,
-            error=state.error,
-            execution_arn=row.execution_arn,
-            deleted_at=row.deleted_at,
-        )
+        yield RunSummary.of(state.row, state.status, error=state.error, execution_arn=state.row.execution_arn)
 
 
 def count_clients(federation: Federation, run_input: Mapping[str, Any]) -> int | None:

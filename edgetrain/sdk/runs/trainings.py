@@ -26,7 +26,8 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
 from edgetrain.sdk.runs.records import failure
-from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
+from edgetrain.server.history.trainings import TrainingHistory
+from edgetrain.server.state.central.trainings import find_deletion_time, settled_training
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.storage.executions import Execution, Executions, StepFunctionsExecutions
@@ -127,9 +128,10 @@ def parse_epoch(line: str) -> int | None:
 
 def list_trainings(trainings: Trainings) -> Iterator[TrainingSummary]:
     """List all central trainings, newest first."""
-    documents = [read_training(trainings, training_id) for training_id in training_ids(trainings.runs)]
-    for training in sorted(documents, key=lambda training: training.created_at, reverse=True):
-        yield TrainingSummary(**training.model_dump(include=set(TrainingSummary.model_fields)))
+    history = TrainingHistory(trainings.runs, trainings.executions.describe)
+    numbered = history.list_numbered()
+    for training, entry in zip(numbered, history.entries(numbered), strict=True):
+        yield TrainingSummary(**dict(entry), execution_arn=training.record.execution_arn)
 
 
 def read_training(trainings: Trainings, training_id: str, execution: Execution | None = None) -> TrainingDocument:
@@ -149,12 +151,10 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         trainings.runs, lambda arn: execution or trainings.executions.describe(arn), record
     )
     scored = find_record(trainings.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel)
-    # An execution that has ended without writing an outcome, as after a stop, counts as failed.
-    ended_as: Final = "FAILED" if outcome is None else outcome.status
     return TrainingDocument(
         training_id=training_id,
         task=record.task,
-        status="RUNNING" if status == "RUNNING" else ended_as,
+        status=status,
         input=record.input,
         dataset_id=record.dataset_id,
         execution_arn=record.execution_arn,

@@ -9,7 +9,7 @@ The *upright* image is the one after its EXIF orientation has been applied. An `
 ymax). An `optional` field is left out of the JSON if it is None.
 """
 
-from typing import Annotated, Any, Literal, Self
+from typing import Annotated, Literal, Self
 
 from pydantic import Field
 
@@ -20,14 +20,10 @@ from edgetrain.contracts import (
     FeedbackStatus,
     Identifier,
     ObjectRow,
-    PrivacyCondition,
-    Sha256,
     TaskSpec,
 )
 from edgetrain.contracts.base import optional
-from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.verdicts import Comparison, Verdict
-from edgetrain.server.api.runs.messages import Epsilon, ShownMetric
+from edgetrain.contracts.listed.versions import Version, VersionFile
 
 #: A fraction: a score, or a coordinate relative to the image's width or height.
 Share = Annotated[float, Field(ge=0, le=1)]
@@ -79,41 +75,6 @@ class Labels(Contract):
         """Return the labels in a version's description."""
         min_score = spec.min_score if isinstance(spec, DetectorSpec) else None
         return cls(task=task, version=version, labels=spec.labels, min_score=min_score)
-
-
-class VersionFile(Contract):
-    """A file of a published version."""
-
-    name: str
-    sha256: Sha256
-    size: int = Field(ge=0)
-
-
-class Version(Contract):
-    """A published version."""
-
-    version: int = Field(ge=1)
-    created_at: str
-    files: tuple[VersionFile, ...]
-    metrics: dict[str, float]
-    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
-    # How the version was made, as its manifest records it.
-    lineage: dict[str, Any]
-    privacy: tuple[PrivacyCondition, ...] = Field(
-        default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
-    )
-    shown: ShownMetric | None = Field(default=None, description="The metric to show; null if it has none.")
-    # The privacy guarantee, if the version comes from a private run.
-    epsilon: Epsilon | None = None
-    audience: str | None = Field(
-        default=None,
-        description=(
-            "For a version from sites or from a private run: who can query it once it is promoted, "
-            "and with which epsilon."
-        ),
-    )
-    verdict: Verdict | None = Field(default=None, description="How good the model is.")
-    comparison: Comparison | None = optional("With the version `beside`, by their published metrics.")
 
 
 class Versions(Contract):

@@ -1,4 +1,4 @@
-"""Read what a run has done from its stored records, in one way for the commands, the API and the reports.
+"""Read runs, versions, devices and trainings from their records, in one way for the commands, the API and the reports.
 
 `redaction.py` is the one place that decides what a private run may show of that.
 """

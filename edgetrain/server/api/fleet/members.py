@@ -1,8 +1,7 @@
 """Describe devices and sites as operators see them, for the routes below `/devices` and `/sites`.
 
-What is known about a device is spread over the state table: its own row, its last *report* for each task whose model it
-runs, and its *check-in* for each task that it trains. A site has its row and its recent jobs. `Fleet` joins these into
-the entries of `messages.py`.
+`Fleet` reads a page of devices with their *reports* and *check-ins*, which `history/devices.py` joins. A site has its
+row and its recent jobs.
 
 `list_fleet.py` and `change_fleet.py` have the routes. Nothing is written here.
 
@@ -22,28 +21,20 @@ from itertools import chain, groupby, islice
 from typing import Final, Literal
 
 from edgetrain import limits
-from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, Rollout, SiteJob, SiteRow
-from edgetrain.contracts.drift import SourceRow
+from edgetrain.contracts import DeviceRow, ReportRow, SiteJob, SiteRow
+from edgetrain.contracts.devices import DeviceHealth
+from edgetrain.contracts.listed.devices import DeviceEntry, DeviceHistory, DeviceRun
 from edgetrain.contracts.sites.at_operator import SiteVisit
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.fleet.health import assess_health
-from edgetrain.federated.fleet.rollouts import renumber_failure
 from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
 from edgetrain.ids import is_id
-from edgetrain.server.api.fleet.messages import (
-    DeviceEntry,
-    DeviceHistory,
-    DeviceModelEntry,
-    DeviceRun,
-    DeviceTraining,
-    SiteBudget,
-    SiteEntry,
-    SiteRefusal,
-)
+from edgetrain.server.api.fleet.messages import SiteBudget, SiteEntry, SiteRefusal
 from edgetrain.server.api.http import shown, utc
+from edgetrain.server.history.devices import describe_devices
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore, region_of
-from edgetrain.server.state.fleet.task_devices import MEMBER_SECONDS, TaskDevice
+from edgetrain.server.state.fleet.task_devices import MEMBER_SECONDS
 from edgetrain.server.state.trained_tasks import Programs, trained_tasks
 
 #: Devices or sites whose rows are read concurrently.
@@ -104,17 +95,19 @@ class Fleet:
     def device_entries(self, rows: Sequence[DeviceRow]) -> tuple[DeviceEntry, ...]:
         """Return these devices with their reports and their part in rounds."""
         ids = [row.device for row in rows]
-        # Device id -> task -> check-in, in the order of `rows`. Check-ins are stored by task, so each task is asked for
-        # these ids.
-        check_ins: dict[str, dict[str, CheckIn]] = {device: {} for device in ids}
+        # Check-ins are stored by task, so each task is asked for these ids.
         tasks = trained_tasks(self.models) if ids else []
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            for task, found in zip(tasks, pool.map(lambda task: self.devices.check_ins(task, ids), tasks), strict=True):
-                for check_in in found:
-                    check_ins[check_in.client][task] = check_in
-            reports = list(pool.map(self.devices.reports, ids))
-        describe = partial(_device, self._make_assessor(chain.from_iterable(reports)))
-        return tuple(map(describe, rows, reports, check_ins.values(), strict=True))
+            check_ins = dict(zip(tasks, pool.map(lambda task: self.devices.check_ins(task, ids), tasks), strict=True))
+            reports = list(chain.from_iterable(pool.map(self.devices.reports, ids)))
+        return describe_devices(
+            rows,
+            reports=reports,
+            check_ins=check_ins,
+            rollouts=self.devices.rollouts(),
+            sources=self.devices.monitoring.find_sources(reports).values(),
+            now=self.now(),
+        )
 
     def find_unhealthy(
         self, limit: int, after: str | None, *, with_missing: bool
@@ -160,14 +153,14 @@ class Fleet:
         with ThreadPoolExecutor(AT_ONCE) as pool:
             return {member.row.device for absent in pool.map(find, trained_tasks(self.models)) for member in absent}
 
-    def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
-        """Return a function that describes any of these reports, with its device's health.
+    def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceHealth]:
+        """Return a function that judges any of these reports.
 
         The roll-outs and the judgements of drift (`sources`, by device and task) are read once for all of them.
         """
         sources = self.devices.monitoring.find_sources(reports)
         rollouts = {rollout.ordered.task: rollout for rollout in self.devices.rollouts()}
-        return lambda row: _describe_report(
+        return lambda row: assess_health(
             row, rollouts.get(row.report.task), self.now(), sources.get((row.device, row.report.task))
         )
 
@@ -176,64 +169,6 @@ class Fleet:
         with ThreadPoolExecutor(AT_ONCE) as pool:
             jobs = pool.map(self.sites.jobs_of, [row.name for row in rows])
             return tuple(_site(row, site_jobs, self.now()) for row, site_jobs in zip(rows, jobs, strict=True))
-
-
-def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceModelEntry:
-    """Return the entry for one task's model on a device: what the device has reported, and its health."""
-    # The failure is added separately, with the number by which operators know its roll-out.
-    reported = row.report.model_dump(include=set(DeviceModelEntry.model_fields) - {"failure"})
-    return DeviceModelEntry(
-        **reported | assess_health(row, rollout, now, source).model_dump(),
-        failure=renumber_failure(row.report.failure, rollout),
-        reported_at=row.reported_at,
-    )
-
-
-def _training(device: DeviceRow, task: str, row: CheckIn) -> DeviceTraining:
-    """Return the entry for a device's part in training one task, from its check-in `row`."""
-    return DeviceTraining(
-        task=task,
-        examples=row.availability.examples,
-        seen_at=utc(row.seen_at, "seconds"),
-        counted=row.counted,
-        refused=row.refused,
-        reason=row.reason,
-        suspended_at=row.set_aside_at,
-        # The device's report (None here) has no part in this.
-        is_absent=TaskDevice(device, None, row).is_absent,
-    )
-
-
-def _device(
-    assess: Callable[[ReportRow], DeviceModelEntry],
-    row: DeviceRow,
-    reports: list[ReportRow],
-    check_ins: dict[str, CheckIn],
-) -> DeviceEntry:
-    """Build a device's entry from its row, its reports, and its check-ins by task."""
-    # Each contact as (time, version of Edgetrain), the latest first.
-    seen = [(utc(check_in.seen_at, "seconds"), check_in.software) for check_in in check_ins.values()]
-    seen += [(report.reported_at, report.report.software) for report in reports]
-    seen.sort(key=lambda contact: contact[0], reverse=True)
-    state: Literal["enrolled", "suspended", "revoked"] = "enrolled"
-    if row.revoked_at:
-        state = "revoked"
-    elif row.suspended_at:
-        state = "suspended"
-    return DeviceEntry(
-        device=row.device,
-        name=row.name,
-        fleet=row.fleet,
-        state=state,
-        enrolled_at=row.enrolled_at,
-        suspended_at=row.suspended_at,
-        revoked_at=row.revoked_at,
-        seen_at=seen[0][0] if seen else None,
-        software=next((software for _, software in seen if software is not None), None),
-        # `of_device` replaces the health by "revoked" if the device is revoked.
-        models=tuple(assess(report).of_device(row) for report in reports),
-        training=tuple(_training(row, task, check_in) for task, check_in in check_ins.items()),
-    )
 
 
 def _visit(job: SiteJob) -> SiteVisit | None:

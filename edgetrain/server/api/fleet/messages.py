@@ -10,74 +10,10 @@ from typing import Literal
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.contracts import Contract, Identifier, VersionFailure
+from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.base import optional
-from edgetrain.contracts.devices import DeviceHealth, DeviceState
+from edgetrain.contracts.listed.devices import DeviceEntry
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
-from edgetrain.contracts.tickets import RunShare
-
-
-class DeviceModelEntry(DeviceHealth):
-    """A device's last report for a task."""
-
-    task: Identifier
-    version: int | None = Field(description="The version that it runs; null if it has none yet.")
-    #: The version that it has rejected, for example because its self-test failed, with the reason.
-    failure: VersionFailure | None
-    #: The inputs that it has answered: images, and despite the name also rows or arrays.
-    pictures: int
-    #: The inputs on which the model failed.
-    errors: int
-    #: The images that are waiting to be sent.
-    queued: int
-    reported_at: str
-
-
-class DeviceTraining(Contract):
-    """A device's part in a task's rounds."""
-
-    task: Identifier
-    #: The examples that it says it can train on.
-    examples: int
-    seen_at: str = Field(description="When it last asked for work, updated at most every five minutes.")
-    counted: int = Field(description="Number of accepted updates.")
-    refused: int = Field(description="Number of refused updates since the last accepted one.")
-    reason: str | None = Field(description="Reason for the last refusal.")
-    suspended_at: str | None = Field(description="Since when too many refusals have kept it from this task.")
-    is_absent: bool = Field(default=False, description="True if a round has waited for it in vain, until it returns.")
-
-
-class DeviceRun(RunShare):
-    """A device's updates in one of its latest runs. Private runs are left out."""
-
-    task: Identifier
-    run_id: Identifier
-
-
-class DeviceHistory(Contract):
-    """What a device has done lately, newest first. `GET /changes` has what operators have done to it."""
-
-    states: tuple[DeviceState, ...] = Field(
-        description=f"The last {limits.SHOWN_DEVICE_STATES} changes of version or health."
-    )
-    runs: tuple[DeviceRun, ...] = Field(description=f"The last {limits.RECENT_DEVICE_RUNS} runs of each task.")
-
-
-class DeviceEntry(Contract):
-    """An enrolled device."""
-
-    device: Identifier
-    name: Identifier
-    fleet: Identifier | None = Field(default=None, description="The fleet with whose code it has enrolled, if any.")
-    state: Literal["enrolled", "suspended", "revoked"] = Field(description="`suspended` is by an operator.")
-    enrolled_at: str
-    suspended_at: str | None
-    revoked_at: str | None
-    seen_at: str | None = Field(description="When it last reported, or asked for work.")
-    software: str | None = Field(description="The version of Edgetrain that it has last named, if any.")
-    models: tuple[DeviceModelEntry, ...]
-    training: tuple[DeviceTraining, ...]
-    history: DeviceHistory | None = optional("Only for `GET /devices?id=`.")
 
 
 class DeviceList(Contract):

@@ -45,6 +45,7 @@ class Catalogue:
         self._clock = clock
         self._cleared_at = clock()
         self._cached = lru_cache(REMEMBERED)(store.get)
+        self.read_uncached = store.get
 
     def _stored(self, key: str) -> bytes:
         if self._clock() - self._cleared_at > MAX_CACHED_SECONDS:

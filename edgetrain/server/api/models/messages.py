@@ -17,8 +17,8 @@ from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.contracts.listed.results import RunResult
 from edgetrain.contracts.verdicts import Comparison
-from edgetrain.server.api.runs.messages import RunResult
 
 #: `strict` refuses values such as "3" and true, which pydantic would otherwise convert.
 VersionNumber = Annotated[int, Field(ge=1, lt=10**9, strict=True)]

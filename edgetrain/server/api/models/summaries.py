@@ -1,11 +1,10 @@
 """Describe a version in brief, so that a list of tasks needs no further request for each of them."""
 
 from edgetrain.contracts import Manifest
+from edgetrain.contracts.listed.results import RunResult, shown_of
 from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.api.models.messages import VersionSummary
-from edgetrain.server.api.runs.messages import RunResult
-from edgetrain.server.api.runs.watched_rounds import shown_of
 
 
 def summarise_version(manifest: Manifest) -> VersionSummary:

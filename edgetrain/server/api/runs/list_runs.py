@@ -65,7 +65,9 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
         # If the row says that the run is running, the status of its execution decides.
         state = runs.settled(row)
         entry = runs.entry(state, places.get(row.run_id), admin=admin)
-        return entry if query.view == "brief" else rounds.described(entry, measured_rounds(state.row), admin=admin)
+        if query.view == "brief":
+            return rounds.redact(entry, admin=admin)
+        return rounds.described(entry, measured_rounds(state.row), admin=admin)
 
     caused = [run_id for place in places.values() for run_id in place.comparisons] if is_nested else []
     if caused:

@@ -19,10 +19,11 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
-from edgetrain import limits
-from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier, RoundNumber, RunPromotion
+from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier, RoundNumber
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.listed.results import Epsilon, RunResult, ShownMetric
+from edgetrain.contracts.listed.runs import BriefRun
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.verdicts import Verdict
@@ -32,49 +33,15 @@ ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]
 
 
-class ShownMetric(Contract):
-    """The metric by which a task's rounds are compared."""
-
-    name: str = Field(description="Name in `metrics` and `spread`.", examples=["accuracy"])
-    title: str = Field(examples=["Accuracy"])
-    is_share: bool = Field(description="True for values from 0 to 1, which are shown in per cent.")
-    is_error: bool = Field(description="Lower is better.")
-
-
-class Epsilon(Contract):
-    """A model's privacy loss, for whole clients or for single examples.
-
-    See docs/privacy.md for the former, and docs/privacy.md#privacy-for-single-examples for the latter.
-    """
-
-    unit: Literal["client", "example"]
-    epsilon: float | None = Field(description="Null before the first round, or if the model has no epsilon.")
-    delta: float
-    is_declared: bool = Field(
-        default=False,
-        exclude_if=lambda is_declared: not is_declared,
-        description="True if a trainer's own code adds the noise, which Edgetrain cannot see. Otherwise left out.",
-    )
-
-
 class RunPrivacy(Epsilon):
     """The privacy loss of a run's latest model."""
 
     planned_epsilon: float | None = Field(description="That of the input; null if the input sets the noise instead.")
 
 
-class RunResult(Contract):
-    """The metric of a run's last finished round, or of the version that a run without rounds has measured."""
-
-    shown: ShownMetric
-    value: float
-
-
-class RunEntry(Contract):
+class RunEntry(BriefRun):
     """The status of a run."""
 
-    run_id: Identifier
-    task: Identifier
     number: int | None = Field(
         default=None,
         description="Its number among the task's runs, which never changes. "
@@ -83,13 +50,7 @@ class RunEntry(Contract):
     )
     caused_by: Identifier | None = optional("For a comparison: the run whose version it compares with the live one.")
     measured_version: int | None = optional("The version that a run without rounds measures.")
-    status: Status
-    rounds_done: int = Field(ge=0, le=limits.MAX_ROUNDS)
-    rounds: int = Field(ge=0, description="Requested number of rounds; 0 if it only measures a version.")
-    started_at: str = Field(description="UTC, ISO 8601.")
     stopped_at: str | None = Field(description="null if the run is running, or ended more than 90 days ago.")
-    model_version: int | None = Field(description="The published version.")
-    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
     error: str | None = Field(description="Message of the error, if the run failed.")
     has_diverged: bool = Field(
         default=False,
@@ -106,11 +67,6 @@ class RunEntry(Contract):
     )
     privacy: RunPrivacy | None = None
     result: RunResult | None = None
-    promotion: RunPromotion | None = Field(
-        default=None,
-        exclude_if=lambda promotion: promotion is None,
-        description="With `promote`: whether the version was promoted, and why.",
-    )
 
 
 class Difference(Contract):

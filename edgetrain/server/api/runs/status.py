@@ -155,7 +155,8 @@ class Runs:
     def entry(self, state: RunState, place: RunPlace | None, *, admin: bool) -> RunEntry:
         """Return the public view of a run.
 
-        Only administrators get the names of clients, which its error and its promotion may have.
+        Only administrators get the names of clients, which its error and its promotion may have. Their entry has to
+        pass `WatchedRounds.described` or `WatchedRounds.redact`, which hide the message of a private run.
         """
         row = state.row
         ended = state.status != "RUNNING"
@@ -164,22 +165,14 @@ class Runs:
         error = None
         if failed:
             error = state.cause if admin and state.cause else reason_of(state.error)
-        promotion = row.promotion
-        if promotion is not None and not admin:
-            promotion = anonymize_promotion(promotion)
-        return RunEntry(
-            run_id=row.run_id,
-            task=row.task,
+        if row.promotion is not None and not admin:
+            row = row.model_copy(update={"promotion": anonymize_promotion(row.promotion)})
+        return RunEntry.of(
+            row,
+            state.status,
             number=None if place is None else place.number,
             caused_by=None if place is None else place.caused_by,
-            status=state.status,
-            rounds_done=row.rounds_done,
-            rounds=row.rounds,
-            started_at=row.created_at,
             stopped_at=None if execution is None else execution.stopped_at,
-            model_version=row.model_version,
-            promotion=promotion,
-            deleted_at=row.deleted_at,
             error=error,
         )
 

@@ -19,16 +19,15 @@ All rounds come through `PublicHistory`, which removes what a private run must n
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict
 from functools import lru_cache
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
+from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
-from edgetrain.contracts.metrics import main_metric, means_words, noise_words
+from edgetrain.contracts.listed.results import RunResult, shown_of
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.contracts.run_input import CAUSED_BY_DATA
 from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
@@ -43,8 +42,6 @@ from edgetrain.server.api.runs.messages import (
     RoundState,
     RunEntry,
     RunPrivacy,
-    RunResult,
-    ShownMetric,
     Spread,
     WatchedRound,
 )
@@ -107,10 +104,8 @@ class WatchedRounds:
             record = self._history.record(entry.run_id)
         except ObjectNotFound:
             return entry
-        return entry.model_copy(
+        return self.redact(entry, admin=admin).model_copy(
             update={
-                # Only an administrator's entry has the error's own message, which a private run must not show.
-                "error": redact_cause(record, entry.error) if admin else entry.error,
                 # `method` is the name of the run's strategy, or of the learner that takes its place.
                 "strategy": record.method,
                 "measured_version": record.input.base_version if record.input.is_evaluation else None,
@@ -121,6 +116,19 @@ class WatchedRounds:
                 "result": self._result(entry.run_id, done) if entry.rounds else self._find_evaluation(entry),
             }
         )
+
+    def redact(self, entry: RunEntry, *, admin: bool) -> RunEntry:
+        """Return a run's entry without its error's own message, if it is a private run.
+
+        Only an administrator's entry of a failed run has that message, so no record is read for others.
+        """
+        if not admin or entry.error is None:
+            return entry
+        try:
+            record = self._history.record(entry.run_id)
+        except ObjectNotFound:  # it was refused before it used any data
+            return entry
+        return entry.model_copy(update={"error": redact_cause(record, entry.error)})
 
     def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
         """Return the latest result of each run by id; None for a run without a measured round.
@@ -327,20 +335,6 @@ class WatchedRounds:
         if self._records.find(keys.closed_round(run_id, number)) is not None:
             return "testing"
         return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
-
-
-def shown_of(metrics: Collection[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
-    """Choose the metric to show among these names, and describe it.
-
-    Its title says if it has noise with the standard deviation `deviation`, and if it is one of the `means` over
-    clients.
-    """
-    name = main_metric([*metrics])  # without their values, so that all rounds show the same one
-    metric = metric_of(name)
-    return ShownMetric(
-        name=name,
-        **asdict(metric) | {"title": metric.title + noise_words(name, deviation) + means_words([name], means)},
-    )
 
 
 def by_reason(refusals: Iterable[Refusal]) -> tuple[RefusedUpdates, ...]:

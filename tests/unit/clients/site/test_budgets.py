@@ -10,11 +10,11 @@ import pytest
 from edgetrain import keys
 from edgetrain.cli.display import scores
 from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
+from edgetrain.contracts.listed.results import shown_of
 from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
 from edgetrain.models.runtime.metrics import noisy_tallies, score_histograms, tallies
-from edgetrain.server.api.runs.watched_rounds import shown_of
 from edgetrain.server.history.rounds import RunHistory
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.storage.base import read_record

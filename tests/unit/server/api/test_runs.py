@@ -257,6 +257,7 @@ def test_a_private_runs_error_is_hidden_as_in_its_report(api: Api, privacy: obje
     for entry in (
         watched(api, "one", **ADMIN).run,
         RunList.model_validate_json(api.ask("GET", "/runs", claims=ADMIN).body).runs[0],
+        RunList.model_validate_json(api.ask("GET", "/runs?view=brief&ids=one", claims=ADMIN).body).runs[0],
     ):
         assert ("flu" in entry.error, "edgetrain runs show one" in entry.error) == (not privacy, bool(privacy))
 
@@ -273,6 +274,7 @@ def test_how_a_run_stands(api: Api) -> None:
         "rounds_done": 1,
         "rounds": 5,
         "started_at": "2026-01-01T03:04:05.000+00:00",
+        "created_at": "2026-01-01T03:04:05.000+00:00",
         "stopped_at": None,
         "model_version": None,
         "error": None,
