@@ -146,6 +146,10 @@ test("lists refused updates and failed versions", () => {
       errors: 0,
       queued: 0,
       reported_at: "",
+      seen_at: "",
+      is_absent: false,
+      upgrade_for: null,
+      lacks: null,
     },
   ];
   expect(listProblems({ ...DEVICE, models, training: [TRAINING, { ...TRAINING, refused: 0 }] })).toEqual([

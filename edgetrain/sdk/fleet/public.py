@@ -75,8 +75,10 @@ class Devices:
         from edgetrain.server.state.rejections import add_still_served
         from edgetrain.server.state.trained_tasks import trained_tasks
 
-        fleet = self._fleet()
-        models = self._session.federation.models
+        federation = self._session.federation
+        # The federation's own store of devices saves a second connection.
+        fleet = federation.devices or self._fleet()
+        models = federation.models
         listed = devices.list_devices(fleet, tasks=trained_tasks(models))
         # A halted roll-out gets a warning if its version is still served.
         rollouts = tuple(add_still_served(models, fleet, one) for one in listed.rollouts)

@@ -19,7 +19,6 @@ EXCEPTIONS = {
     "sdk/runs/methods.py": {"training"},
     "sdk/detection/boxes.py": {"annotated", "detected"},
     "sdk/feedback/documents.py": {"of"},
-    "sdk/models/documents.py": {"of"},
     "sdk/runs/trainings.py": {"ended"},
     "inputs/tables/columns.py": {"encoded", "of_json"},
     # It overrides a method of another package.

@@ -29,7 +29,6 @@ from edgetrain.server.api.ports import VersionStore
 from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.deleted_versions import refuse_deleted_version, select_manifests
-from edgetrain.server.state.lapses import apply_lapse
 
 #: Number of cached manifests in a warm function; each has a few kilobytes.
 REMEMBERED: Final = 512
@@ -125,10 +124,6 @@ class Catalogue:
     def with_attached(self, task: str, version: int) -> Manifest:
         """Return a version's manifest with the files that were attached later. Raises as `manifest` does."""
         return add_attached_onnx(self.manifest(task, version), self._stored)
-
-    def apply_lapse(self, manifest: Manifest) -> Manifest:
-        """Return a manifest without its epsilon, if that no longer holds."""
-        return apply_lapse(manifest, self._store.get)
 
     def read_onnx_caveats(self, manifest: Manifest) -> tuple[str, ...]:
         """Return the caveats of a result of `with_attached`.
