@@ -4,6 +4,8 @@ import json
 from pathlib import Path
 from typing import Any, Final
 
+from edgetrain.contracts.listed.fields import SAME_AS
+
 ROOT: Final = Path(__file__).parents[1]
 DOCUMENT: Final = ROOT / "docs" / "openapi.json"
 FILE: Final = ROOT / "web" / "src" / "console" / "responses.ts"
@@ -56,11 +58,9 @@ class Readers:
             case {"enum": values}:
                 return f"oneOf({', '.join(map(json.dumps, values))})"
             case {"properties": properties}:
-                return (
-                    "record({\n"
-                    + "".join(f"  {name}: {self._field(one)},\n" for name, one in properties.items())
-                    + "})"
-                )
+                # A fact with two names is read once.
+                lines = (f"  {name}: {self._field(one)},\n" for name, one in properties.items() if SAME_AS not in one)
+                return "record({\n" + "".join(lines) + "})"
             case {"type": "object", "additionalProperties": dict(value)}:
                 return f"mapOf({self.of(value)})"
             case {"type": "object"}:

@@ -422,15 +422,6 @@ export const PromotionEntry = record({
 });
 export type PromotionEntry = Read<typeof PromotionEntry>;
 
-export const RunPrivacy = record({
-  unit: oneOf("client", "example"),
-  epsilon: optional(number),
-  delta: number,
-  is_declared: orElse(flag, false),
-  planned_epsilon: optional(number),
-});
-export type RunPrivacy = Read<typeof RunPrivacy>;
-
 export const RunPromotion = record({
   is_promoted: flag,
   why: anyText,
@@ -443,19 +434,29 @@ export const RunPromotion = record({
 });
 export type RunPromotion = Read<typeof RunPromotion>;
 
+export const RunPrivacy = record({
+  unit: oneOf("client", "example"),
+  epsilon: optional(number),
+  delta: number,
+  is_declared: orElse(flag, false),
+  planned_epsilon: optional(number),
+});
+export type RunPrivacy = Read<typeof RunPrivacy>;
+
 export const RunEntry = record({
   run_id: anyText,
   task: anyText,
-  number: optional(number),
-  caused_by: optional(anyText),
-  measured_version: optional(number),
   status: oneOf("RUNNING", "SUCCEEDED", "FAILED", "ABORTED", "TIMED_OUT"),
   rounds_done: number,
   rounds: number,
   started_at: anyText,
-  stopped_at: optional(anyText),
   model_version: optional(number),
   deleted_at: optional(anyText),
+  promotion: optional(RunPromotion),
+  number: optional(number),
+  caused_by: optional(anyText),
+  measured_version: optional(number),
+  stopped_at: optional(anyText),
   error: optional(anyText),
   has_diverged: orElse(flag, false),
   strategy: optional(anyText),
@@ -463,7 +464,6 @@ export const RunEntry = record({
   has_peers: orElse(flag, false),
   privacy: optional(RunPrivacy),
   result: optional(RunResult),
-  promotion: optional(RunPromotion),
 });
 export type RunEntry = Read<typeof RunEntry>;
 
@@ -743,6 +743,7 @@ export const TrainingEntry = record({
   deleted_at: optional(anyText),
   version: optional(number),
   why: optional(anyText),
+  error: optional(anyText),
   input: fields,
   result: optional(RunResult),
   live_value: optional(number),
@@ -788,6 +789,10 @@ export const DeviceModelEntry = record({
   errors: number,
   queued: number,
   reported_at: anyText,
+  seen_at: optional(anyText),
+  is_absent: orElse(flag, false),
+  upgrade_for: optional(number),
+  lacks: optional(oneOf("edgetrain", "onnxruntime", "learners", "text_columns", "input_kind", "average_boxes", "thresholds", "shaped_numbers", "many_objects")),
 });
 export type DeviceModelEntry = Read<typeof DeviceModelEntry>;
 

@@ -16,6 +16,7 @@ from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.shared_grants import READS_TASK_DEVICES
 from edgetrain.contracts.devices import EnrolmentDocument
+from edgetrain.contracts.listed.devices import DeviceEntry
 from edgetrain.server.api import queries
 from edgetrain.server.api.fleet import messages as fleet_messages
 from edgetrain.server.api.routes.base import (
@@ -35,7 +36,7 @@ from edgetrain.server.api.routes.base import (
 #: check whether the person is an operator (edgetrain/server/api/callers.py).
 OPERATORS: Final = ("detect", "fleet", "admin")
 FOR_OPERATORS: Final = "For people of the group `operators`, and machine users with the scope `fleet` or `admin`."
-DEVICE: Final = Reply("The device", fleet_messages.DeviceEntry)
+DEVICE: Final = Reply("The device", DeviceEntry)
 WHOLE_FLEET: Final = Reply("One page: repeat the request with `next` until that is null", fleet_messages.FleetChange)
 SITE: Final = Reply("The site", fleet_messages.SiteEntry)
 

@@ -196,6 +196,15 @@ class TaskDevices:
         rows, _ = self._rows.page(row_keys.dynamo_check_ins(task), CheckIn, limit=limits.MAX_AWAITED_CLIENTS)
         return [one for one in self.find(task, (row.client for row in rows if row.is_absent), now) if one.is_absent]
 
+    def read_all_check_ins(self, task: str) -> Iterator[CheckIn]:
+        """Read page by page the check-ins of a task's devices, also of revoked ones, and skip those of browsers."""
+        partition = row_keys.dynamo_check_ins(task)
+        for row in self._rows.all(partition, CheckIn):
+            if row.client.startswith(BROWSERS_FROM):
+                yield from self._rows.all(partition, CheckIn, after=BROWSERS_TO)
+                return
+            yield row
+
     def read_reporters(self, task: str) -> Iterator[str]:
         """Read page by page the ids in a task's index. `find` tells which of them still belong to it."""
         rows = self._rows.by_key(row_keys.dynamo_reporters(task), Reporter, page_rows=limits.SAMPLED_DEVICES)
