@@ -178,6 +178,11 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
     hours_ago, days_ago = ((datetime.now(UTC) - timedelta(hours=hours)).isoformat() for hours in (3, 48))
     expect(tab.locator("#model-figures .warning")).to_contain_text(judge_stage(began_at=hours_ago).stages.waits_for)
     look_at("stages", tab)
+    tab.get_by_role("button", name="Roll out: version 2").click()
+    expect(tab.get_by_label("Advance in stages")).to_be_checked()
+    expect(tab.get_by_label("Percentages")).to_have_value("20, 100")
+    expect(tab.get_by_label("Shortest time")).to_have_value("2")
+    tab.get_by_role("button", name="Cancel").click()
     reason = judge_stage(began_at=days_ago, checked_at=hours_ago, waits_for="devices").halt_reason
     expect(figure(tab, "devices")).to_have_text(f"version 1version 2 was halted: {reason}")
     expect(tab.locator("#model-figures .badge")).to_have_text(["20 % halted", "100 %"])

@@ -56,8 +56,8 @@ test("sends an operator's requests", async () => {
   expect(requests).toEqual([
     "GET /devices?limit=25",
     "GET /devices?limit=25&prefix=po&next=a%26b",
-    "POST /devices/d%2F1/suspend",
-    'POST /devices/d%2F1/revoke {"confirm":"typed"}',
+    'POST /devices/d%2F1/suspend {"seen":{"name":"porch","suspended_at":null,"revoked_at":null}}',
+    'POST /devices/d%2F1/revoke {"confirm":"typed","seen":{"name":"porch","suspended_at":null,"revoked_at":null}}',
     'POST /sites {"name":"north","tasks":["sepsis"],"account":null}',
     'POST /sites {"name":"south","tasks":["sepsis"],"account":null,"epsilon":8}',
   ]);

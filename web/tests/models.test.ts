@@ -5,7 +5,6 @@ import { type Model, Models, type Rollout, type Version } from "../src/console/m
 import { checkAmount } from "../src/console/models/schedule_form";
 import { describeShare, proposePercent } from "../src/console/models/shares";
 import { checkDuration } from "../src/console/models/stages";
-import { checkEndpointIsAsShown, checkRolloutIsAsShown } from "../src/console/models/stale";
 import { listLiveSentences } from "../src/console/models/verdict";
 import { describeNewRollout, metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
 import { Verdict } from "../src/console/responses";
@@ -44,11 +43,11 @@ const nothing = async () => undefined;
 test("sends an operator's requests", async () => {
   const { api, requests } = fakeService(RUNNING, ROLLOUT);
   const models = new Models(api);
-  await models.promote("a/b", 2, false);
-  await models.rollBack("objects", await models.rollOut("objects", 3, { percent: 10 }, false));
+  await models.promote("a/b", 2, false, 1);
+  await models.rollBack("objects", await models.rollOut("objects", 3, { percent: 10 }, false, null));
   expect(requests).toEqual([
-    'POST /models/a%2Fb/promotions {"version":2,"force":false}',
-    'POST /models/objects/rollout {"version":3,"percent":10,"force":false}',
+    'POST /models/a%2Fb/promotions {"version":2,"force":false,"seen":{"version":1}}',
+    'POST /models/objects/rollout {"version":3,"percent":10,"force":false,"seen":{"sequence":null}}',
     'POST /models/objects/rollback {"sequence":4}',
   ]);
 });
@@ -78,7 +77,7 @@ test.each([
 ])("status %i with %s is %s", async (status, code, kind) => {
   const service = fakeService();
   service.answers = [refusal(status, code, "no")];
-  expect((await failureOf(new Models(service.api).promote("objects", 1, false))).kind).toBe(kind);
+  expect((await failureOf(new Models(service.api).promote("objects", 1, false, null))).kind).toBe(kind);
 });
 
 test.each<[Partial<Rollout>, string[], string]>([
@@ -180,22 +179,6 @@ test("a share that reaches no device is named before and after", () => {
   expect(describeNewRollout(rollout)).toMatch(/reached none of them .* all get version 2\. Roll it out to a larger/);
   expect(usesOf({ ...MODEL, rollout }, 3)).toEqual(["reaches no device"]);
   expect(modelFigures({ ...MODEL, rollout }).at(-1)?.[1]).toBe("version 2");
-});
-
-test("a dialog sends nothing if what it would replace has changed", async () => {
-  const now = (changes: Partial<Model>) =>
-    new Models(fakeService({ models: [{ ...MODEL, ...changes }], can_roll_out: true }).api);
-  await checkRolloutIsAsShown(now({ newest: 9, rollout: { ...ROLLOUT, chosen: 21 } }), MODEL);
-  await checkEndpointIsAsShown(now({ newest: 9 }), MODEL);
-  const refusals = [
-    () => checkRolloutIsAsShown(now({}), { ...MODEL, rollout: null }),
-    () => checkRolloutIsAsShown(now({ rollout: { ...ROLLOUT, sequence: 5 } }), MODEL),
-    () => checkRolloutIsAsShown(now({ rollout: { ...ROLLOUT, percent: 100 } }), MODEL),
-    () => checkEndpointIsAsShown(now({}), { ...MODEL, endpoint: null }),
-  ];
-  for (const check of refusals) {
-    expect(messageFor(await failureOf(check())).text).toMatch(/^This was not sent.*: version \d is /);
-  }
 });
 
 test("a schedule's form states its own bounds", () => {

@@ -183,15 +183,17 @@ test("fetches the list page by page", async () => {
   ]);
 });
 
+const SHOWN = { run_id: "a b", status: "RUNNING", stopped_at: null } as Run;
+
 test("sends an administrator's requests", async () => {
   service.answers = [() => Response.json({ run_id: "new", how: "started", status: "ABORTED" })];
   expect(await runs.start({ task: "digits", rounds: 3 })).toBe("new");
-  await runs.resume("a b");
-  await runs.stop("a b");
+  await runs.resume({ ...SHOWN, status: "FAILED" });
+  await runs.stop(SHOWN);
   expect(service.requests).toEqual([
     'POST /runs {"task":"digits","rounds":3}',
-    'POST /runs {"run_id":"a b"}',
-    "POST /runs/a%20b/stop {}",
+    'POST /runs {"run_id":"a b","seen":{"status":"FAILED"}}',
+    'POST /runs/a%20b/stop {"seen":{"status":"RUNNING"}}',
   ]);
 });
 
@@ -210,7 +212,7 @@ test.each([
   [400, "run_input_invalid", "The service refuses this run: rounds is 0."],
 ])("explains a refusal with status %i and code '%s'", async (status, code, words) => {
   service.answers = [refusal(status, code, "rounds is 0")];
-  expect(messageFor(await failureOf(runs.resume("first"))).text).toContain(words);
+  expect(messageFor(await failureOf(runs.resume(SHOWN))).text).toContain(words);
 });
 
 test.each([

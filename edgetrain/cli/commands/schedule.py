@@ -63,7 +63,8 @@ def schedule(
     *,
     every: Annotated[str | None, _option("Time between attempts, such as 12h or 7d.", metavar="DURATION")] = None,
     at: Annotated[
-        str | None, _option("Time of the first attempt, in UTC.", metavar="HH:MM", default="after one interval")
+        str | None,
+        _option("Time of the first attempt, in UTC.", metavar="HH:MM", default="as before, or after one interval"),
     ] = None,
     monthly_dollars: Annotated[float | None, _option("The most that attempts may cost in a calendar month.")] = None,
     total_epsilon: Annotated[float | None, _option("The most that private attempts may ever spend together.")] = None,

@@ -12,6 +12,7 @@ device's row. Refused updates suspend a client automatically for one task, which
 from collections.abc import Iterable
 from datetime import UTC, datetime
 
+from edgetrain.contracts.seen import SeenDevice
 from edgetrain.errors import DeviceNotFound, UsageError
 from edgetrain.ids import is_id
 from edgetrain.sdk.fleet.devices import find_devices
@@ -70,7 +71,8 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")
     # Suspending with None lifts an operator's suspension. `restore_client` lifts the automatic ones, and returns the
     # tasks in which there was one.
-    by_operator = [devices.suspend(row.device, None).device for row in enrolled if row.suspended_at is not None]
+    suspended = [row for row in enrolled if row.suspended_at is not None]
+    by_operator = [devices.suspend(row.device, None, SeenDevice.of(row)).device for row in suspended]
     lifted = {client: restore_client(tickets, tasks, client) for client in clients}
     if by_operator:
         return RestoredDocument(client=by_operator[0], tasks=tuple(tasks))

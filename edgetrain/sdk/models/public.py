@@ -357,6 +357,7 @@ class Models:
             confirm: Called first with the comparison, if the live version is better or has another interface. It may
                 raise an error to keep that version, or return True to let a worse one replace it.
         """
+        from edgetrain.contracts.seen import SeenLive
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.models.evaluation.comparison import warn_about
         from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
@@ -392,6 +393,8 @@ class Models:
                 remedy=f"{DEPLOY_ENDPOINTS}, or call the construct's add_serving",
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
+        # Comparing and confirming can take minutes. A version that goes live meanwhile is not replaced unseen.
+        seen = SeenLive.of(promotions.standing(manifest.task))
         live = find_live(models, manifest.task)
         comparison = self._compare(manifest, live)
         is_confirmed = _ask(confirm, comparison)
@@ -400,7 +403,7 @@ class Models:
         _require_passing(manifest, decision)
         audience = describe_api_audience(apply_lapse(manifest, models.get))
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, models.get))
-        promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
+        promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note, seen=seen)
         interface = read_served_interface(
             read_served_description(models, manifest.task, promoted.version), promoted.version, models.get
         )
@@ -452,6 +455,7 @@ class Models:
             confirm: Called first with the comparison, if the version that it replaces is better or has another
                 interface. It may raise an error to keep that version, or return True to let a worse one replace it.
         """
+        from edgetrain.contracts.seen import SeenRollout
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
         from edgetrain.server.comparison.rollout_choice import decide_rollout
@@ -471,15 +475,17 @@ class Models:
         note = self._session.reporter.note
         if plan is not None:
             check_stages(connection, rollouts.devices, manifest.task, plan, note)
+        # Comparing and confirming can take minutes. A roll-out that changes meanwhile is not replaced unseen.
+        current = rollouts.devices.rollout(manifest.task)
+        seen = SeenRollout.of(current)
         # Repeating a plan that has begun replaces nothing. Otherwise there may be two versions to compare with: the one
         # that it replaces, and that of an unfinished roll-out. The second is compared only for the notes and `confirm`.
         replaced = None if rollouts.has_begun(manifest, plan) else rollouts.find_replaced(manifest)
         comparison = self._compare(manifest, replaced)
         is_forced = _ask(confirm, comparison) or force
-        current = rollouts.devices.rollout(manifest.task)
         _require_passing(manifest, decide_rollout(rollouts.models, current, manifest, comparison, force=is_forced))
         _ask(confirm, self._compare(manifest, rollouts.find_on_trial(manifest)))
-        begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
+        begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan, seen=seen))
         if not follow:
             return begun
         ended = follow_stages(connection, rollouts.devices, begun, note)

@@ -51,7 +51,7 @@ class Schedules:
     ) -> "ScheduleEntry":
         """Set or replace a schedule that trains from the live version, and promotes what is no worse.
 
-        With `rounds=0` it only measures.
+        With `rounds=0` it only measures. A schedule that is replaced keeps an operator's pause.
 
         Args:
             task: The task's name. If it is its file, changes are built first.
@@ -59,7 +59,8 @@ class Schedules:
             every: The time between attempts, such as `"7d"`.
             monthly_dollars: The most that its attempts may cost in a calendar month, at list prices.
             total_epsilon: The most that the epsilons of the task's attempts may ever add up to. Private runs need it.
-            at: The time of day of the first attempt, in UTC, such as `"03:00"`. Default: after one interval.
+            at: The time of day of the first attempt, in UTC, such as `"03:00"`. Default: after one interval,
+                at the time of day of the schedule that is replaced.
             stages: Roll each version out in these stages, as `models.rollout` does,
                 and promote it after the last. Default: no roll-out.
             wait: The shortest time of each stage. Default: a day.

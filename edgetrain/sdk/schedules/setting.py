@@ -12,6 +12,7 @@ from typing import Any
 from edgetrain.contracts import TrainingInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry
+from edgetrain.contracts.seen import SeenSchedule
 from edgetrain.errors import UsageError
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.sdk.cloud.outputs import read_outputs, require
@@ -69,19 +70,30 @@ class WantedSchedule:
 def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> ScheduleEntry:
     """Check a schedule and the input of its attempts, and store it in place of an earlier one.
 
-    With the same interval and no `at`, a schedule that is replaced keeps its times.
+    A schedule that is replaced keeps an operator's pause, and without `at` its time of day.
+
+    Raises:
+        ChangedMeanwhile: that schedule has changed during the checks, which can take minutes.
     """
     # `terms` are the schedule's checked times and budgets.
     terms = parse_terms(wanted.every, wanted.at, wanted.monthly_dollars, wanted.total_epsilon, now)
     # This refuses fields such as `run_id`, for which each attempt gets its own value.
     refuse_own_fields({**wanted.document, **wanted.options})
     outputs = _check_deployment(session, wanted)
+    store = connect_schedules(session)
+    earlier = {(one.task, one.name): one for one in store.schedules() if not one.is_removed}
     attempt_input = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
     schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
+    replaced = earlier.get((schedule.task, schedule.name))
+    entry = store_schedule(store, schedule, terms, seen=SeenSchedule.of(replaced))
     # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that, anything
     # that can write the table could get roll-outs signed.
     allow_rollouts(session.federation.models, schedule)
-    return store_schedule(connect_schedules(session), schedule, terms)
+    if replaced is not None and replaced.is_paused and not entry.schedule.is_paused:
+        session.reporter.note("The schedule was paused, and setting it has ended that pause.")
+    elif entry.schedule.is_paused:
+        session.reporter.note(f"The schedule stays {entry.schedule.explain_pause()}")
+    return entry
 
 
 def _check_deployment(session: Session, wanted: WantedSchedule) -> Mapping[str, str]:

@@ -11,10 +11,12 @@ from datetime import datetime
 from typing import Any
 
 from edgetrain.contracts.schedules import ScheduleEntry, ScheduleName, TaskSchedule, format_time
+from edgetrain.contracts.seen import SeenSchedule
 from edgetrain.errors import UsageError
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.schedule_attention import update_attention
 from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.seen import apply_once, check_schedule
 
 
 def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> ScheduleName:
@@ -29,14 +31,23 @@ def choose_schedule(store: ScheduleStore, task: str, *, is_evaluation: bool) -> 
 
 
 def change_schedule(
-    store: ScheduleStore, task: str, name: ScheduleName, choose_fields: Callable[[TaskSchedule], dict[str, Any]]
+    store: ScheduleStore,
+    task: str,
+    name: ScheduleName,
+    choose_fields: Callable[[TaskSchedule], dict[str, Any]],
+    seen: SeenSchedule | None = None,
 ) -> TaskSchedule:
-    """Change a schedule, and return its new row. Raises `UsageError` if the task does not have it.
+    """Change a schedule, and return its new row.
 
     `choose_fields` gets the stored row, and returns the new values by field name.
+
+    Raises:
+        ChangedMeanwhile: the schedule is no longer as it was `seen`.
+        UsageError: the task does not have it.
     """
 
     def change(row: TaskSchedule | None) -> TaskSchedule:
+        check_schedule(seen, row)
         if row is None or row.is_removed:
             kind, option = (" that only measures", " and --rounds 0") if name == "evaluate" else ("", "")
             raise UsageError(
@@ -45,23 +56,27 @@ def change_schedule(
             )
         return row.model_copy(update=choose_fields(row))
 
-    return store.change(task, name, change)
+    return store.change(task, name, apply_once(change))
 
 
-def pause_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
+def pause_schedule(
+    store: ScheduleStore, task: str, name: ScheduleName, now: datetime, seen: SeenSchedule | None = None
+) -> ScheduleEntry:
     """Let a schedule begin no further attempt.
 
     One that is paused already keeps its reason. Raises as `change_schedule` does.
     """
     # `asked_at` is an additional due time, as from `--now`. The pause cancels it.
     fields = {"is_paused": True, "is_paused_by_operator": True, "paused_at": format_time(now), "asked_at": None}
-    return store.summarise(change_schedule(store, task, name, lambda row: {} if row.is_paused else fields), now)
+    return store.summarise(change_schedule(store, task, name, lambda row: {} if row.is_paused else fields, seen), now)
 
 
-def resume_schedule(store: ScheduleStore, task: str, name: ScheduleName, now: datetime) -> ScheduleEntry:
+def resume_schedule(
+    store: ScheduleStore, task: str, name: ScheduleName, now: datetime, seen: SeenSchedule | None = None
+) -> ScheduleEntry:
     """End a schedule's pause, whatever its reason. Its budgets and times stay. Raises as `change_schedule` does."""
-    # The empty change reads the schedule, and raises if there is none. None in place of a time ends the pause.
-    resumed = store.set_paused(change_schedule(store, task, name, lambda _: {}), None)
+    fields = {"is_paused": False, "is_paused_by_operator": False, "paused_at": None, "pause_reason": None}
+    resumed = change_schedule(store, task, name, lambda _: fields, seen)
     # The first call stores the time at which the task's devices should be awake for the next attempt. The second
     # updates the task's entry in the list of what needs an operator's attention.
     store.keep_appointment(resumed, now)

@@ -25,6 +25,7 @@ from edgetrain import limits
 from edgetrain.common.text.durations import format_duration, parse_duration
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry, TaskSchedule, format_time
+from edgetrain.contracts.seen import SeenSchedule
 from edgetrain.errors import UsageError
 from edgetrain.server.state.current_task import find_current_spec, find_index
 from edgetrain.server.state.fleet.default_devices import falls_to_devices
@@ -33,6 +34,7 @@ from edgetrain.server.state.live_version import choose_base, find_live_version
 from edgetrain.server.state.run_checker import RunChecker, RunCheckStores, check_default_masks
 from edgetrain.server.state.schedule_attention import update_attention
 from edgetrain.server.state.schedules import ScheduleStore, get_epsilon
+from edgetrain.server.state.seen import apply_once, check_schedule
 from edgetrain.server.validation import places
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import parse_input
@@ -234,28 +236,50 @@ def make_schedule(
 
 
 def store_schedule(
-    store: ScheduleStore, schedule: TaskSchedule, terms: ScheduleTerms, *, keeps_stages: bool = False
+    store: ScheduleStore,
+    schedule: TaskSchedule,
+    terms: ScheduleTerms,
+    *,
+    keeps_stages: bool = False,
+    seen: SeenSchedule | None = None,
 ) -> ScheduleEntry:
     """Store a schedule in place of any earlier one with the same task and name, and return it as users see it.
 
-    If the interval is the same and no time of day was given, the next attempt stays at the earlier schedule's time.
-    With `keeps_stages`, the earlier plan for roll-outs stays, too.
+    An operator's pause stays, and so does the time of day unless another was given. A pause after a halt, a rollback or
+    a restore ends. With `keeps_stages`, the earlier plan for roll-outs stays, too.
+
+    Raises:
+        ChangedMeanwhile: the earlier schedule is no longer as it was `seen`.
     """
 
     def replace(stored: TaskSchedule | None) -> TaskSchedule:
+        check_schedule(seen, stored)
         if stored is None:
             return schedule
         # These are not settings, but work in progress: the current attempt, the one whose version is being released,
         # the results that successors have to reach, and the last halt or rollback that has paused the schedule.
         kept = ["current", "release", "yardsticks", "paused_by_rollout"]
-        if not terms.is_time_given and stored.every_seconds == terms.every_seconds:
-            kept.append("next_at")
+        if stored.is_paused_by_operator and not stored.is_removed:
+            kept += ["is_paused", "is_paused_by_operator", "paused_at"]
         if keeps_stages:
             kept.append("rollout")
-        return schedule.model_copy(update={name: getattr(stored, name) for name in kept})
+        fields = {name: getattr(stored, name) for name in kept}
+        return schedule.model_copy(update={**fields, "next_at": _choose_next_time(stored, terms)})
 
-    stored = store.change(schedule.task, schedule.name, replace)
+    stored = store.change(schedule.task, schedule.name, apply_once(replace))
     # Sleeping devices learn when the next attempt needs them, and the operator's list of things to look at is updated.
     store.keep_appointment(stored, terms.set_at)
     update_attention(store, MonitoringStore(store.rows), stored)
     return store.summarise(stored, terms.set_at)
+
+
+def _choose_next_time(stored: TaskSchedule, terms: ScheduleTerms) -> str:
+    """Return when a schedule that replaces the `stored` one is first due."""
+    if terms.is_time_given or stored.next_at is None:
+        return format_time(terms.first_at)
+    if stored.every_seconds == terms.every_seconds:
+        return stored.next_at
+    # This is the latest moment within one new interval that has the earlier time of day. For an interval below a day,
+    # it is a whole number of intervals away from that time.
+    step = min(timedelta(seconds=terms.every_seconds), timedelta(days=1))
+    return format_time(terms.first_at - (terms.first_at - datetime.fromisoformat(stored.next_at)) % step)

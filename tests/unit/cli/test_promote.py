@@ -8,7 +8,7 @@ import pytest
 import edgetrain
 from edgetrain import keys
 from edgetrain.cli import confirming
-from edgetrain.errors import UsageError
+from edgetrain.errors import ChangedMeanwhile, UsageError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.server.comparison.decision import Decision
 from edgetrain.server.state.live_version import read_served_pointer
@@ -77,3 +77,10 @@ def test_python_promotes_a_worse_version_only_with_force_or_a_confirmation(conse
         with pytest.raises(UsageError, match="without force=True: version 3 seems worse"):
             models.promote("cats", 3, confirm=confirm)
     assert models.promote("cats", 3, **consent).previous_version == 2
+
+
+def test_a_confirmation_does_not_cover_a_version_that_goes_live_later(promote, federation, tmp_path):
+    models = edgetrain.connect(data_dir=tmp_path / "cloud", progress=False).models
+    with pytest.raises(ChangedMeanwhile, match="version 4 is live now"):
+        models.promote("cats", 3, confirm=lambda _: promote(4) == (0, 4))
+    assert read_served_pointer(federation.models, "cats").version == 4

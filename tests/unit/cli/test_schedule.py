@@ -10,6 +10,8 @@ from edgetrain.deployment.restored_copies import STAMP_TIME, warn_if_restored
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.schedules import acting, setting
 from edgetrain.server.operations.run_schedules import run_schedules
+from edgetrain.server.state.schedule_changes import pause_schedule
+from edgetrain.server.state.schedules import is_rollout_allowed
 from tests.helpers.fakes.schedules import PLAN, Scheduled
 
 WEEKLY = "toy --every 7d --monthly-dollars 5"
@@ -176,3 +178,25 @@ def test_a_schedule_is_paused_and_resumed(schedule, cloud):
     assert "only measures" in schedule("toy --resume --rounds 0").sentence
     schedule("toy --resume")
     assert cloud.row == before
+
+
+def test_setting_it_again_keeps_an_operators_pause_and_the_time_of_day(schedule, cloud):
+    schedule(f"{WEEKLY} --at 03:00")
+    schedule("toy --pause")
+    assert "stays paused by an operator" in schedule("toy --every 3d --monthly-dollars 9").stderr
+    assert (cloud.row.is_paused, cloud.row.monthly_dollars, cloud.row.next_at[11:19]) == (True, 9, "03:00:00")
+
+
+def test_setting_it_again_says_that_it_ends_the_pause_after_a_restore(schedule, cloud):
+    schedule(WEEKLY)
+    cloud.schedules.set_paused(cloud.row, cloud.now)
+    assert "has ended that pause" in " ".join(schedule(WEEKLY).stderr.split())
+
+
+def test_it_does_not_replace_a_schedule_that_has_changed_during_its_checks(schedule, cloud, monkeypatch):
+    schedule(f"{WEEKLY} --stages 10,100 --without-counts")
+    monkeypatch.setattr(
+        setting, "check_reachable", lambda *_, **__: pause_schedule(cloud.schedules, "toy", "retrain", cloud.now)
+    )
+    assert "it is now paused by an operator" in schedule("toy --every 3d --monthly-dollars 9").sentence
+    assert (cloud.row.monthly_dollars, is_rollout_allowed(cloud.models, "toy", cloud.row.rollout)) == (5, True)

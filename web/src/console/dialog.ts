@@ -1,6 +1,6 @@
 /** Modal dialogs: a question before a change, or a result that is shown once. */
 
-import { failureOf, messageFor } from "../failures";
+import { type Failure, failureOf, messageFor } from "../failures";
 import { type Child, make } from "../page/elements";
 import { OneAtATime } from "../page/one_at_a_time";
 import { newId } from "./parts";
@@ -12,8 +12,13 @@ export interface Question<T> {
   readonly action: string;
   /** True if the change cannot be undone: the button warns, and `Cancel` has the focus. */
   readonly final?: boolean;
-  /** Makes the change. If it fails, the dialog stays open and shows the reason. */
+  /** Makes the change. If it fails, the dialog stays open and shows the reason, unless it `isOutdated`. */
   readonly work: () => Promise<T>;
+}
+
+/** Return true if a failure means that the page, and a dialog on it, may no longer show the present state. */
+export function isOutdated({ kind }: Failure): boolean {
+  return kind === "changed-meanwhile" || kind === "outcome-unknown";
 }
 
 /** Ask before a change. Returns the work's result, or null if the user cancels or `signal` is aborted first. */
@@ -35,6 +40,9 @@ export function ask<T>(
       dialog.close();
       return done;
     } catch (error) {
+      if (isOutdated(failureOf(error))) {
+        dialog.close();
+      }
       if (!dialog.open) {
         throw error;
       }

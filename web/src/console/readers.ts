@@ -1,8 +1,9 @@
 /** Builds checks for the API's responses from those for single values. The generated `responses.ts` uses them. */
 
-import { type Api, parseResponse } from "../api";
+import { type Api, parseResponse, postRequest } from "../api";
 import { fields, list, Unexpected } from "../checks";
 import type { Kinds } from "../failures";
+import { DIALOG_KEYS } from "./change_keys";
 
 export type Reader<T> = (value: unknown, where: string) => T;
 export type Read<R> = R extends Reader<infer T> ? T : never;
@@ -64,6 +65,10 @@ const KINDS: Kinds = {
   400: "change-refused",
   404: "change-refused",
   409: "change-refused",
+  changed_meanwhile: "changed-meanwhile",
+  rollout_changed: "changed-meanwhile",
+  revoked: "changed-meanwhile",
+  outcome_unknown: "outcome-unknown",
   not_an_admin: "not-an-admin",
   not_an_operator: "not-an-operator",
   signing_disabled: "change-refused",
@@ -79,6 +84,23 @@ export async function request<T>(
 ): Promise<T> {
   const { body } = await api.call(path, how, { ...KINDS, ...kinds });
   return parseResponse(() => read(body, "answer"));
+}
+
+/** Ask for a change, with an id that makes it happen once however often it is tried. Throws `Failure`. */
+export function requestChange<T>(
+  api: Api,
+  path: string,
+  read: Reader<T>,
+  body: object,
+  kinds: Kinds = {},
+  keys = DIALOG_KEYS,
+): Promise<T> {
+  const how = postRequest(body);
+  return keys.use(`${path} ${how.body}`, (key) => {
+    const headers = new Headers(how.headers);
+    headers.set("idempotency-key", key);
+    return request(api, path, read, { ...how, headers }, kinds);
+  });
 }
 
 /** Build a request's path, in which each value is one encoded part: path`/runs/${id}/stop`. */

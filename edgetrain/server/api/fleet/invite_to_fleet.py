@@ -10,6 +10,7 @@ that is shared with the commands into refusals of the request. `fresh` makes a r
 from collections.abc import Callable
 from datetime import datetime
 
+from edgetrain.server.api.actions import acting
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.fleet.messages import NewDevice, NewSite
 from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors, refuse_without_index
@@ -32,7 +33,7 @@ def invite_device(invitations: Invitations, now: Callable[[], datetime], request
     new = read_body(request, NewDevice)
     # Without the index of names, checking that the name is free would read all devices of a large fleet.
     refuse_without_index(invitations.devices.names)
-    with refuse_usage_errors():
+    with refuse_usage_errors(), acting(request):
         return fresh(enrol(invitations.devices, invitations.publisher, new.name, invitations.api, now(), new.count))
 
 
@@ -50,4 +51,5 @@ def invite_site(
     with refuse_usage_errors():
         account = check_invitation(invitations.sites, site.name, site.account, len(site.tasks))
         tasks = {task: task_for_sites(data, models, task) for task in site.tasks}
-    return fresh(invitations.invite(site.name, account, tasks, now(), site.epsilon))
+    with acting(request):
+        return fresh(invitations.invite(site.name, account, tasks, now(), site.epsilon))

@@ -14,6 +14,7 @@ from edgetrain.contracts import Contract, Identifier, VersionFailure
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import DeviceHealth, DeviceState
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
+from edgetrain.contracts.seen import SEEN, SeenDevice, SeenSite
 from edgetrain.contracts.tickets import RunShare
 
 
@@ -150,7 +151,19 @@ class NewDevice(Contract):
     )
 
 
-class NewName(Contract):
+class DeviceChange(Contract):
+    """A change of a device. The body may be empty."""
+
+    seen: SeenDevice | None = optional(SEEN)
+
+
+class SiteChange(Contract):
+    """A change of a site. The body may be empty."""
+
+    seen: SeenSite | None = optional(SEEN)
+
+
+class NewName(DeviceChange):
     """The name that a device should get."""
 
     name: Identifier
@@ -184,3 +197,11 @@ class Confirmation(Contract):
     """The confirmation of a revocation, which cannot be undone."""
 
     confirm: str = Field(max_length=200, description="The name of the device, fleet or site.")
+
+
+class DeviceRevocation(Confirmation, DeviceChange):
+    """The revocation of a device, which cannot be undone."""
+
+
+class SiteRevocation(Confirmation, SiteChange):
+    """The revocation of a site, which cannot be undone."""

@@ -17,6 +17,7 @@ from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.contracts.seen import SEEN, SeenLive, SeenRollout
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.server.api.runs.messages import RunResult
 
@@ -95,6 +96,7 @@ class PromotionRequest(Contract):
         strict=True,
         description="Also deploy a version that is worse than the live one, or than a constant box.",
     )
+    seen: SeenLive | None = optional(SEEN)
 
 
 class PromotionEntry(Contract):
@@ -123,6 +125,7 @@ class RolloutRequest(Contract):
         strict=True,
         description="Also roll out a version that is worse than the one on the devices, or than a constant box.",
     )
+    seen: SeenRollout | None = optional(SEEN)
 
     @model_validator(mode="after")
     def _refuse_both(self) -> Self:

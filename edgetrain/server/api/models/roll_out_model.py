@@ -9,13 +9,15 @@ An *order* tells a device which version to run, and the *publisher's key* is the
 the published versions, and `fresh` makes a response that must not be cached.
 """
 
-from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
+from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, UsageError
+from edgetrain.server.api.actions import acting, refuse_changed
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task, require_passing
 from edgetrain.server.api.models.messages import RollbackRequest, RolloutRequest
 from edgetrain.server.comparison.rollout_choice import decide_rollout
 from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.seen import check_rollout
 
 
 def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Request) -> Response:
@@ -31,16 +33,26 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     catalogue.refuse_deleted(manifest.task, manifest.version)
     comparison = allowed.compare_published(manifest, wanted.stages)
     current = allowed.devices.rollout(manifest.task)
+    # The write checks this again. Here it keeps the caller from being asked to force a version past an unseen one.
+    with refuse_changed():
+        check_rollout(wanted.seen, current)
     require_passing(wanted.version, decide_rollout(allowed.models, current, manifest, comparison, force=wanted.force))
     try:
-        return fresh(
-            allowed.roll_out(manifest, wanted.percent, comparison, plan=wanted.stages, at_least_one=wanted.at_least_one)
-        )
+        with acting(request):
+            done = allowed.roll_out(
+                manifest,
+                wanted.percent,
+                comparison,
+                plan=wanted.stages,
+                at_least_one=wanted.at_least_one,
+                seen=wanted.seen,
+            )
     except ModelNotFound as error:
         # Despite its name, this is the code for any version that devices cannot run.
         raise RequestRefused(str(error), code="not_a_detector") from error
     except DataInvalid as error:
         raise RequestRefused(str(error), code="version_damaged") from error
+    return fresh(done)
 
 
 def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
@@ -54,9 +66,8 @@ def roll_back_model(rollouts: Rollouts | None, request: Request) -> Response:
     wanted = read_body(request, RollbackRequest)
     try:
         # `sequence` identifies the roll-out that the caller has seen, so that a later one is not undone by mistake.
-        return fresh(allowed.roll_back(checked_task(request.path["task"]), wanted.sequence))
-    except RolloutChanged as error:
-        raise RequestRefused(str(error), code="rollout_changed") from error
+        with acting(request):
+            return fresh(allowed.roll_back(checked_task(request.path["task"]), wanted.sequence))
     except UsageError as error:
         raise RequestRefused(str(error), code="nothing_to_roll_back") from error
 

@@ -14,16 +14,18 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 
 from edgetrain.contracts import VersionPromotion
-from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
+from edgetrain.errors import PromotionFailed, RequestRefused
 from edgetrain.ids import is_id
 from edgetrain.models.evaluation.comparison import warn_about
+from edgetrain.server.api.actions import name_started_execution, refuse_changed
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body, shown
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task, require_passing
 from edgetrain.server.api.models.messages import PromotionEntry, PromotionRequest
 from edgetrain.server.comparison.gate import decide_choice
 from edgetrain.server.state.central.endpoints import no_endpoint
-from edgetrain.storage.executions import Execution, Executions, fresh_run_id
+from edgetrain.server.state.seen import check_live
+from edgetrain.storage.executions import Execution, Executions, start_once
 
 
 def start_promotion(
@@ -41,7 +43,8 @@ def start_promotion(
     `read_previous` returns the version that a task's last promotion has replaced.
 
     Raises:
-        RequestRefused: the caller is not an operator, or the version is missing or unfit.
+        RequestRefused: the caller is not an operator, the version is missing or unfit, or the live version is not the
+            one that was seen.
     """
     check_operator(request, "release")
     parameters(request)
@@ -49,6 +52,10 @@ def start_promotion(
     wanted = read_body(request, PromotionRequest)
     if (endpoint := endpoints.get(task, shared)) is None:
         raise no_endpoint(task)
+    name = name_started_execution(request, task, now())
+    # The first request with this key may have started the promotion, and died. The checks below would now refuse it.
+    if request.action is not None and (earlier := executions.named(name)) is not None:
+        return fresh(_running(name, VersionPromotion.model_validate_json(earlier.input or "")))
     manifest = catalogue.usable(task, wanted.version)
     # The content of the task's `served.json`, which names the live version. It is read before the comparison, so that
     # a version which goes live meanwhile is not replaced unseen.
@@ -58,10 +65,13 @@ def start_promotion(
     comparison = None
     if live is not None and live != wanted.version:
         comparison = catalogue.compare(manifest, catalogue.manifest(task, live))
+    # The promotion replaces the pointer only if that is still `before`, so this holds until then.
+    with refuse_changed():
+        check_live(wanted.seen, before)
     decision = decide_choice(manifest.metrics, comparison, previous_version=read_previous(task), force=wanted.force)
     require_passing(wanted.version, decision)
     promotion = VersionPromotion(
-        id=fresh_run_id(task, now()),
+        id=name,
         task=task,
         version=wanted.version,
         endpoint=endpoint,
@@ -70,8 +80,7 @@ def start_promotion(
     )
     # A deleted version still has its records, so the checks above do not notice that its files are gone.
     catalogue.refuse_deleted(task, wanted.version)
-    if executions.start(promotion.id, promotion.model_dump_json()) is None:
-        raise TransientError(f"an execution named {promotion.id!r} was started at the same time")
+    start_once(executions, name, promotion.model_dump_json())
     return fresh(_running(promotion.id, promotion))
 
 

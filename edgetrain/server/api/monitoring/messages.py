@@ -13,9 +13,11 @@ from typing import Any
 from pydantic import Field
 
 from edgetrain.contracts import Contract
+from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import Attention
 from edgetrain.contracts.schedules import ScheduleEntry, ScheduleName
+from edgetrain.contracts.seen import SEEN, SeenSchedule
 
 
 class MonitoringOverview(Contract):
@@ -30,7 +32,9 @@ class NewSchedule(Contract):
 
     every: str = Field(max_length=40, description="The time between attempts, such as `12h` or `7d`.")
     at: str | None = Field(
-        default=None, max_length=40, description="The time of day of the first attempt, in UTC, such as `03:00`."
+        default=None,
+        max_length=40,
+        description="The time of day of the first attempt, in UTC, such as `03:00`. By default it stays.",
     )
     # `strict` refuses a text or a boolean in place of a number. `server/state/schedule_setting.py` checks the ranges.
     monthly_dollars: float = Field(strict=True, description="The most that attempts may cost in a calendar month.")
@@ -40,6 +44,7 @@ class NewSchedule(Contract):
     input: dict[str, Any] = Field(
         default={}, description="The input of its runs, as for `POST /runs`. It needs no `task`."
     )
+    seen: SeenSchedule | None = optional(SEEN)
 
 
 class StoredSchedule(Contract):
@@ -55,9 +60,16 @@ class ScheduleChoice(Contract):
     name: ScheduleName = Field(
         default="retrain", description="`evaluate` only measures, and `deployed` is that of the setting `-c retrain`."
     )
+    seen: SeenSchedule | None = optional(SEEN)
 
 
 class ScheduleStages(Contract):
     """How the versions of a task's retraining schedule reach the devices."""
 
     stages: StagePlan | None = Field(description="Null: they are promoted, and not rolled out.")
+
+
+class NewStages(ScheduleStages):
+    """How the versions of a task's retraining schedule should reach the devices."""
+
+    seen: SeenSchedule | None = optional(SEEN)

@@ -12,6 +12,7 @@ from datetime import datetime
 
 from edgetrain import limits
 from edgetrain.errors import PermanentError, RequestRefused, UsageError
+from edgetrain.server.api.actions import acting
 from edgetrain.server.api.http import Request, Response, fresh, read_body, shown
 from edgetrain.server.api.monitoring.messages import NewSchedule, ScheduleChoice, StoredSchedule
 from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
@@ -26,7 +27,7 @@ from edgetrain.server.validation.inputs import parse_input
 def set_schedule(
     checker: RunChecker, store: ScheduleStore, clock: Callable[[], datetime], request: Request
 ) -> Response:
-    """Set or replace a schedule, but keep the stages of the one that it replaces.
+    """Set or replace a schedule, but keep the stages and an operator's pause of the one that it replaces.
 
     Stages allow roll-outs, so they have a separate route, whose function may sign roll-outs anyway.
     """
@@ -56,21 +57,22 @@ def set_schedule(
         raise RequestRefused(str(error).encode(errors="backslashreplace").decode(), code="schedule_invalid") from error
     # None stands for no stages. With `keeps_stages`, those of the schedule that is replaced stay.
     schedule = schedule_setting.make_schedule(checker.stores, terms, run_input | consent, None)
-    entry = schedule_setting.store_schedule(store, schedule, terms, keeps_stages=True)
+    with acting(request):
+        entry = schedule_setting.store_schedule(store, schedule, terms, keeps_stages=True, seen=wanted.seen)
     return fresh(StoredSchedule(entry=entry, notes=tuple(notes)))
 
 
 def pause_schedule(store: ScheduleStore, clock: Callable[[], datetime], request: Request) -> Response:
     """Let a schedule begin no further attempt."""
     task = read_scheduled_task(request)
-    name = read_body(request, ScheduleChoice).name
-    with refuse_missing_schedule():
-        return fresh(schedule_changes.pause_schedule(store, task, name, clock()))
+    wanted = read_body(request, ScheduleChoice)
+    with refuse_missing_schedule(), acting(request):
+        return fresh(schedule_changes.pause_schedule(store, task, wanted.name, clock(), wanted.seen))
 
 
 def resume_schedule(store: ScheduleStore, clock: Callable[[], datetime], request: Request) -> Response:
     """End a schedule's pause."""
     task = read_scheduled_task(request)
-    name = read_body(request, ScheduleChoice).name
-    with refuse_missing_schedule():
-        return fresh(schedule_changes.resume_schedule(store, task, name, clock()))
+    wanted = read_body(request, ScheduleChoice)
+    with refuse_missing_schedule(), acting(request):
+        return fresh(schedule_changes.resume_schedule(store, task, wanted.name, clock(), wanted.seen))

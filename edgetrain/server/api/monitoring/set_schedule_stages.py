@@ -8,10 +8,10 @@ same reason, the permission is stored in ModelsBucket (`models`), and not only i
 that can write the state table could get roll-outs signed.
 """
 
-from edgetrain.contracts.schedules import TaskSchedule
 from edgetrain.errors import RequestRefused
+from edgetrain.server.api.actions import acting
 from edgetrain.server.api.http import Request, Response, fresh, read_body
-from edgetrain.server.api.monitoring.messages import ScheduleStages
+from edgetrain.server.api.monitoring.messages import NewStages, ScheduleStages
 from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
 from edgetrain.server.state.schedule_changes import change_schedule
 from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
@@ -22,25 +22,19 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
     """Set or remove the stages of a task's retraining schedule.
 
     Raises:
-        RequestRefused: the caller is not an operator, the API may not sign, or the task has no such schedule.
+        RequestRefused: the caller is not an operator, the API may not sign, or the schedule is missing or not as
+            it was seen.
     """
     # This also checks that the caller may change schedules.
     task = read_scheduled_task(request)
-    wanted = read_body(request, ScheduleStages)
+    wanted = read_body(request, NewStages)
     if not can_roll_out:
         raise RequestRefused(
             "this deployment lets no function sign roll-outs (api_rollouts=no), so a schedule cannot have stages",
             code="signing_disabled",
         )
-
-    # `change_schedule` calls this with the stored row, and writes the fields that it returns.
-    def allow(row: TaskSchedule) -> dict[str, object]:
-        fields: dict[str, object] = {"rollout": wanted.stages}
-        # The permission is stored before the row, so that RunSchedules never finds stages that are not allowed.
-        allow_rollouts(models, row.model_copy(update=fields))
-        return fields
-
-    with refuse_missing_schedule():
-        change_schedule(store, task, "retrain", allow)
-    # The response repeats the request, and must not be cached.
-    return fresh(wanted)
+    with refuse_missing_schedule(), acting(request):
+        row = change_schedule(store, task, "retrain", lambda _: {"rollout": wanted.stages}, wanted.seen)
+    # The permission follows the row, so that a refused request does not replace that of another operator's stages.
+    allow_rollouts(models, row)
+    return fresh(ScheduleStages(stages=wanted.stages))

@@ -24,6 +24,7 @@ from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.metrics import ABOUT_MEANS
+from edgetrain.contracts.seen import SEEN, SeenRun
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.verdicts import Verdict
 
@@ -321,3 +322,10 @@ class ResumeRequest(Contract):
     """Id of a stopped or failed run, to resume it with its input."""
 
     run_id: Identifier
+    seen: SeenRun | None = optional(SEEN)
+
+
+class StopRequest(Contract):
+    """The request to stop a run. The body may be empty."""
+
+    seen: SeenRun | None = optional(SEEN)

@@ -219,11 +219,11 @@ def test_no_two_devices_get_one_name(console: Console) -> None:
     with pytest.raises(UsageError, match="the name is"):
         commands.rename(cloud.devices, "porch", "a b", cloud.clock())
 
-    def meanwhile(device: str, name: str) -> Any:
+    def meanwhile(device: str, name: str, seen: Any) -> Any:
         del cloud.devices.rename
         with pytest.raises(NameTaken, match="try again in a minute"):
             commands.rename(cloud.devices, second, name, cloud.clock())
-        return cloud.devices.rename(device, name)
+        return cloud.devices.rename(device, name, seen)
 
     cloud.devices.rename = meanwhile
     assert rename(console, first, "cellar").json["name"] == "cellar"

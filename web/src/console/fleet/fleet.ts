@@ -1,8 +1,8 @@
 /** Client of the API's routes for devices and sites. All its errors are `Failure`s. */
 
-import { type Api, postRequest } from "../../api";
+import type { Api } from "../../api";
 import { type Fields, fields } from "../../checks";
-import { path, type Reader, request } from "../readers";
+import { path, type Reader, request, requestChange } from "../readers";
 import * as responses from "../responses";
 
 /** Rows of a page. */
@@ -32,8 +32,18 @@ function pageOfSites(value: unknown, where: string): Page<Site> {
   return { members: page.sites, next: page.next, isComplete: true };
 }
 
-function requestFor(change: Change, typed: string) {
-  return change === "revoke" ? postRequest({ confirm: typed }) : { method: "POST" };
+function confirmation(change: Change, typed: string): object {
+  return change === "revoke" ? { confirm: typed } : {};
+}
+
+/** Return a request's field `seen` for a device. */
+function describeDevice({ name, suspended_at, revoked_at }: Device): object {
+  return { name, suspended_at, revoked_at };
+}
+
+/** Return a request's field `seen` for a site. */
+function describeSite({ joined_at, suspended_at, left_at }: Site): object {
+  return { joined_at, suspended_at, left_at };
 }
 
 /** The devices or the sites of a deployment. */
@@ -44,6 +54,7 @@ export class Members<Member extends { readonly name: string }> {
     private readonly read: Reader<Member>,
     private readonly readPage: Reader<Page<Member>>,
     readonly idOf: (member: Member) => string,
+    private readonly describe: (member: Member) => object,
   ) {}
 
   /** Fetch a page of those whose names begin with `prefix`, in the order of their names. */
@@ -56,16 +67,19 @@ export class Members<Member extends { readonly name: string }> {
     return request(this.api, `/${this.route}?${query}`, this.readPage);
   }
 
-  /** Change a member's state, and return it. A revocation needs the member's name, as the user has typed it. */
+  /**
+   * Change a member's state, if that still is as shown, and return it.
+   * A revocation needs the member's name, as the user has typed it.
+   */
   change(member: Member, change: Change, typed = ""): Promise<Member> {
     const route = path`/${this.route}/${this.idOf(member)}/${change}`;
-    return request(this.api, route, this.read, requestFor(change, typed));
+    return requestChange(this.api, route, this.read, { ...confirmation(change, typed), seen: this.describe(member) });
   }
 }
 
 export class Devices extends Members<Device> {
   constructor(api: Api) {
-    super(api, "devices", responses.DeviceEntry, pageOfDevices, ({ device }) => device);
+    super(api, "devices", responses.DeviceEntry, pageOfDevices, ({ device }) => device, describeDevice);
   }
 
   /** Fetch a page of a task's devices, by id. */
@@ -102,11 +116,12 @@ export class Devices extends Members<Device> {
   /** Create the code with which a new device joins, or a fleet of `count` devices. */
   enrol(name: string, count: number | null): Promise<responses.EnrolmentDocument> {
     const body = { name, ...(count !== null && { count }) };
-    return request(this.api, "/devices", responses.EnrolmentDocument, postRequest(body));
+    return requestChange(this.api, "/devices", responses.EnrolmentDocument, body);
   }
 
-  rename({ device }: Device, name: string): Promise<Device> {
-    return request(this.api, path`/devices/${device}/rename`, responses.DeviceEntry, postRequest({ name }));
+  rename(shown: Device, name: string): Promise<Device> {
+    const body = { name, seen: describeDevice(shown) };
+    return requestChange(this.api, path`/devices/${shown.device}/rename`, responses.DeviceEntry, body);
   }
 
   /** Change all devices of a fleet, page by page, and return their number. `progress` gets the number so far. */
@@ -115,7 +130,7 @@ export class Devices extends Members<Device> {
     let next: string | null = null;
     do {
       const route: string = path`/fleets/${fleet}/${change}` + (next === null ? "" : path`?next=${next}`);
-      const page = await request(this.api, route, responses.FleetChange, requestFor(change, typed));
+      const page = await requestChange(this.api, route, responses.FleetChange, confirmation(change, typed));
       count += page.devices;
       next = page.next;
       progress(count);
@@ -126,12 +141,12 @@ export class Devices extends Members<Device> {
 
 export class Sites extends Members<Site> {
   constructor(api: Api) {
-    super(api, "sites", responses.SiteEntry, pageOfSites, ({ name }) => name);
+    super(api, "sites", responses.SiteEntry, pageOfSites, ({ name }) => name, describeSite);
   }
 
   /** Return the invitation for a site in an account, or on a server if `account` is null. */
   invite(name: string, tasks: readonly string[], account: string | null, epsilon: number | null): Promise<Fields> {
     const site = { name, tasks, account, ...(epsilon !== null && { epsilon }) };
-    return request(this.api, "/sites", fields, postRequest(site));
+    return requestChange(this.api, "/sites", fields, site);
   }
 }

@@ -3,7 +3,7 @@
 import { type Api, postRequest } from "../../api";
 import { Failure } from "../../failures";
 import { askUntilKnown, type Pause, poll } from "../../retrying";
-import { path, request } from "../readers";
+import { path, request, requestChange } from "../readers";
 import * as responses from "../responses";
 
 /** Seconds between two requests for a promotion's status. */
@@ -14,6 +14,7 @@ export type Rollout = responses.RolloutDocument;
 export type Model = responses.ModelEntry;
 export type Catalogue = responses.ModelList;
 export type Version = responses.Version;
+type Schedule = responses.TaskSchedule;
 export type Promotion = responses.PromotionEntry;
 /** The devices that a roll-out reaches: one share of them, or growing shares. */
 export type Extent =
@@ -64,18 +65,21 @@ export class Models {
     );
   }
 
-  /** Set or replace a task's schedule, which keeps its stages. */
-  setSchedule(task: string, schedule: object): Promise<responses.StoredSchedule> {
-    return request(this.api, path`/schedules/${task}`, responses.StoredSchedule, postRequest(schedule));
+  /** Set a task's schedule in place of the one that was `shown`. It keeps its stages and an operator's pause. */
+  setSchedule(task: string, schedule: object, shown: Schedule | null): Promise<responses.StoredSchedule> {
+    const body = { ...schedule, seen: describeSchedule(shown) };
+    return requestChange(this.api, path`/schedules/${task}`, responses.StoredSchedule, body);
   }
 
   /** Let the retraining schedule roll its versions out in these stages, or with null no longer. */
-  setStages(task: string, stages: responses.StagePlan | null): Promise<responses.ScheduleStages> {
-    return request(this.api, path`/schedules/${task}/stages`, responses.ScheduleStages, postRequest({ stages }));
+  setStages(shown: Schedule, stages: responses.StagePlan | null): Promise<responses.ScheduleStages> {
+    const body = { stages, seen: describeSchedule(shown) };
+    return requestChange(this.api, path`/schedules/${shown.task}/stages`, responses.ScheduleStages, body);
   }
 
-  setPause(task: string, name: string, change: "pause" | "resume"): Promise<responses.ScheduleEntry> {
-    return request(this.api, path`/schedules/${task}/${change}`, responses.ScheduleEntry, postRequest({ name }));
+  setPause(shown: Schedule, name: string, change: "pause" | "resume"): Promise<responses.ScheduleEntry> {
+    const body = { name, seen: describeSchedule(shown) };
+    return requestChange(this.api, path`/schedules/${shown.task}/${change}`, responses.ScheduleEntry, body);
   }
 
   /** Fetch what needs attention, and the schedules of all tasks. Only operators may. */
@@ -88,15 +92,13 @@ export class Models {
     return request(this.api, path`/models/${task}/${version}/monitoring`, responses.Monitoring);
   }
 
-  /** Begin to serve a version on its endpoint. `force` allows one that is worse than the live one or a constant. */
-  promote(task: string, version: number, force: boolean): Promise<Promotion> {
-    return request(
-      this.api,
-      path`/models/${task}/promotions`,
-      responses.PromotionEntry,
-      postRequest({ version, force }),
-      NEEDS_FORCE,
-    );
+  /**
+   * Begin to serve a version on its endpoint, in place of the one that was shown as `live`.
+   * `force` allows one that is worse than the live one or a constant.
+   */
+  promote(task: string, version: number, force: boolean, live: number | null): Promise<Promotion> {
+    const body = { version, force, seen: { version: live } };
+    return requestChange(this.api, path`/models/${task}/promotions`, responses.PromotionEntry, body, NEEDS_FORCE);
   }
 
   /** Wait until a promotion has ended or `signal` is aborted. Throws `Failure` if it has failed. */
@@ -122,18 +124,28 @@ export class Models {
     }
   }
 
-  rollOut(task: string, version: number, extent: Extent, force: boolean): Promise<Rollout> {
-    return request(
-      this.api,
-      path`/models/${task}/rollout`,
-      responses.RolloutDocument,
-      postRequest({ version, ...extent, force }),
-      NEEDS_FORCE,
-    );
+  /** Roll a version out, unless the task's roll-out is no longer the one that was `shown`. */
+  rollOut(task: string, version: number, extent: Extent, force: boolean, shown: Rollout | null): Promise<Rollout> {
+    const body = { version, ...extent, force, seen: describeRollout(shown) };
+    return requestChange(this.api, path`/models/${task}/rollout`, responses.RolloutDocument, body, NEEDS_FORCE);
   }
 
   /** Return all devices to the previous version, unless the roll-out has changed since it was shown. */
   rollBack(task: string, { sequence }: Rollout): Promise<Rollout> {
-    return request(this.api, path`/models/${task}/rollback`, responses.RolloutDocument, postRequest({ sequence }));
+    return requestChange(this.api, path`/models/${task}/rollback`, responses.RolloutDocument, { sequence });
   }
+}
+
+/** Return a request's field `seen` for a schedule, or for a task without one. */
+function describeSchedule(shown: Schedule | null): object {
+  return shown === null
+    ? { set_at: null }
+    : { set_at: shown.set_at, paused_at: shown.paused_at, rollout: shown.rollout };
+}
+
+/** Return a request's field `seen` for a roll-out, or for a task without one. */
+function describeRollout(shown: Rollout | null): object {
+  return shown === null
+    ? { sequence: null }
+    : { sequence: shown.sequence, percent: shown.percent, state: shown.state, plan: shown.stages?.plan ?? null };
 }

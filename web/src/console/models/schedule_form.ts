@@ -58,7 +58,9 @@ export function askSchedule(
     step: "1",
     placeholder: "the task's default",
   });
-  const at = make("input", { type: "time" });
+  // Times are stored in UTC, as in 2026-01-31T03:00:00.000+00:00.
+  const presentTime = before?.next_at?.slice(11, 16) ?? "";
+  const at = make("input", { type: "time", value: presentTime });
   const sites = make("input", { type: "text", autocapitalize: "off", spellcheck: false });
   sites.value = Array.isArray(input["sites"]) ? input["sites"].join(", ") : "";
   const epsilon = amountField(epsilonOf("privacy"));
@@ -74,7 +76,9 @@ export function askSchedule(
     make(
       "div",
       { className: "fields" },
-      field("First attempt at", at, "In UTC. By default, after one interval."),
+      before === null
+        ? field("First attempt at", at, "In UTC. By default, after one interval.")
+        : field("Time of day", at, "In UTC. If you change it, the next attempt is within a day."),
       field("Sites", sites, "Names, separated by commas, if sites train."),
       field("Epsilon for each client", epsilon, "Of one attempt."),
       field("Epsilon for each example", exampleEpsilon, "Of one attempt."),
@@ -98,8 +102,10 @@ export function askSchedule(
     hasStages && tick("Roll each version out to the devices in stages, and promote it after the last", isStaged),
     hasStages && stages.part,
     more,
-    before?.is_paused === true && hint("This also ends its pause."),
+    explainPause(before),
   ];
+  /** What this dialog has stored already. The stages are a second request, which may have to be tried again. */
+  let last: { readonly values: string; readonly stored: StoredSchedule } | null = null;
   const work = async () => {
     const choices = {
       rounds: retrains ? readAmount(rounds) : 0,
@@ -107,20 +113,33 @@ export function askSchedule(
       epsilon: readAmount(epsilon),
       exampleEpsilon: readAmount(exampleEpsilon),
     };
-    const stored = await models.setSchedule(task, {
+    const wanted = {
       every: `${every.read()}s`,
-      at: at.value || null,
+      // Without a time, the schedule keeps its own, and with the same interval also its day.
+      at: at.value === presentTime ? null : at.value || null,
       monthly_dollars: budget.valueAsNumber,
       total_epsilon: readAmount(total),
       input: applyChoices(input, choices),
-    });
+    };
+    const values = JSON.stringify(wanted);
+    if (last?.values !== values) {
+      last = { values, stored: await models.setSchedule(task, wanted, last?.stored.entry.schedule ?? before) };
+    }
+    const { stored } = last;
     if (hasStages && JSON.stringify(stages.read()) !== JSON.stringify(stored.entry.schedule.rollout)) {
-      await models.setStages(task, stages.read());
+      await models.setStages(stored.entry.schedule, stages.read());
     }
     return stored;
   };
   const title = before === null ? `Retrain ${task} on a schedule` : `Change the schedule of ${task}`;
   return ask({ title, content, action: "Set the schedule", work }, signal);
+}
+
+function explainPause(before: TaskSchedule | null): HTMLElement | false {
+  return (
+    before?.is_paused === true &&
+    hint(before.is_paused_by_operator ? "It stays paused until you resume it." : "This also ends its pause.")
+  );
 }
 
 function amountField(value: unknown): HTMLInputElement {

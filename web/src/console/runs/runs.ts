@@ -3,7 +3,8 @@
 import { type Api, postRequest } from "../../api";
 import type { Kinds } from "../../failures";
 import { askUntilKnown } from "../../retrying";
-import { path, type Reader, request } from "../readers";
+import { FORM_KEYS } from "../change_keys";
+import { path, type Reader, request, requestChange } from "../readers";
 import * as responses from "../responses";
 
 const KINDS: Kinds = { 404: "run-gone", run_input_invalid: "run-refused", run_input_differs: "run-refused" };
@@ -87,30 +88,29 @@ export class Runs {
 
   /** Start a run and return its id. */
   async start(input: object): Promise<string> {
-    const run = await this.#change("/runs", input);
+    const { run_id: run } = await requestChange(this.api, "/runs", responses.LaunchedRun, input, KINDS, FORM_KEYS);
     STARTED.set(run, Date.now());
     return run;
   }
 
-  /** Resume a run that was stopped or failed, after its last finished round. Returns its id. */
-  resume(run: string): Promise<string> {
-    return this.#change("/runs", { run_id: run });
+  /** Resume a run that was stopped or failed, after its last finished round, if it still is as `shown`. */
+  async resume(shown: Run): Promise<void> {
+    const body = { run_id: shown.run_id, seen: describeRun(shown) };
+    await requestChange(this.api, "/runs", responses.LaunchedRun, body, KINDS);
   }
 
-  /** Stop a run; its finished rounds are kept. Returns its id. */
-  stop(run: string): Promise<string> {
-    return this.#change(path`/runs/${run}/stop`, {}, responses.StoppedRun);
-  }
-
-  async #change(
-    route: string,
-    input: object,
-    read: Reader<{ readonly run_id: string }> = responses.LaunchedRun,
-  ): Promise<string> {
-    return (await this.#request(route, read, postRequest(input))).run_id;
+  /** Stop a run, if it still is as `shown`. Its finished rounds are kept. */
+  async stop(shown: Run): Promise<void> {
+    const body = { seen: describeRun(shown) };
+    await requestChange(this.api, path`/runs/${shown.run_id}/stop`, responses.StoppedRun, body, KINDS);
   }
 
   #request<T>(route: string, read: Reader<T>, how: RequestInit = {}): Promise<T> {
     return request(this.api, route, read, how, KINDS);
   }
+}
+
+/** Return a request's field `seen`. A run that has just ended may be shown without the time, which is then left out. */
+function describeRun({ status, stopped_at: stoppedAt }: Run): object {
+  return { status, ...(stoppedAt !== null && { stopped_at: stoppedAt }) };
 }
