@@ -37,7 +37,7 @@ def test_a_lost_reply_to_the_start_of_a_run_gives_one_run(site: Site, see: Open,
     tab.unroute("**/runs")
     tab.get_by_role("button", name="Cancel").click()
     assert [page.start()] == started
-    page.says("published as version", timeout=120_000)
+    expect(tab.locator("#run-status")).to_contain_text("published as version", timeout=120_000)
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ can come between the check and the write.
 
 from collections.abc import Callable
 from datetime import UTC, datetime
+from typing import Final
 
 from edgetrain.common.text.durations import format_duration
 from edgetrain.contracts import Contract, DeviceRow, Rollout, SiteRow
@@ -17,7 +18,7 @@ from edgetrain.contracts.schedules import TaskSchedule
 from edgetrain.contracts.seen import SeenDevice, SeenLive, SeenRollout, SeenRun, SeenSchedule, SeenSite
 from edgetrain.errors import ChangedMeanwhile
 
-RUN_STATES = {
+RUN_STATES: Final = {
     "RUNNING": "it is running",
     "SUCCEEDED": "it has succeeded",
     "FAILED": "it has failed",
@@ -117,13 +118,12 @@ def _describe_schedule(row: TaskSchedule | None) -> str:
     state = "active"
     if row.is_paused:
         state = "paused by an operator" if row.is_paused_by_operator else "paused"
-    parts = [f"it is now {state}"]
-    if row.every_seconds is not None:
-        parts.append(f"with an interval of {format_duration(row.every_seconds)}")
-    if row.monthly_dollars is not None:
-        parts.append(f"and ${row.monthly_dollars:g} a month")
+    terms = ""
+    # The schedule of `-c retrain` has neither.
+    if row.every_seconds is not None and row.monthly_dollars is not None:
+        terms = f", with an interval of {format_duration(row.every_seconds)} and ${row.monthly_dollars:g} a month"
     stages = "" if row.rollout is None else f", and rolls out {_describe_stages(row.rollout)}"
-    return f"{' '.join(parts)}{stages}. It was last set on {_format_time(row.set_at)}"
+    return f"it is now {state}. It was last set on {_format_time(row.set_at)}{terms}{stages}"
 
 
 def _describe_stages(plan: StagePlan) -> str:

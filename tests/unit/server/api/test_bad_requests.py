@@ -62,6 +62,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
         *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
     }
     operators |= {"schedule_invalid", "schedule_not_found"}  # test_schedules.py
+    operators |= {"changed_meanwhile", "key_reused", "outcome_unknown"}  # test_actions.py
     assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites - operators - files
 
 

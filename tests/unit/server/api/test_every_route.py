@@ -33,6 +33,8 @@ def test_every_route_is_walked(routes: dict[str, Route]) -> None:
 @pytest.mark.parametrize("key", WITH_BODY)
 def test_a_malformed_or_oversized_body_is_refused(routes: dict[str, Route], key: str) -> None:
     for name, body in BODIES.items():
+        if not body and not OPERATIONS[key]["requestBody"]["required"]:
+            continue  # such a route's golden event has no body
         status = status_of(routes, event_of(key, body))
         if key == "POST /plans" and status == 200:  # an object gets the refusal that its run would get
             assert json.loads(serve_route(routes[key])(event_of(key, body), FakeContext())["body"])["refusal"], name
@@ -42,7 +44,8 @@ def test_a_malformed_or_oversized_body_is_refused(routes: dict[str, Route], key:
 
 @pytest.mark.parametrize("key", WITH_BODY)
 def test_a_value_of_another_type_is_the_callers_mistake(routes: dict[str, Route], key: str) -> None:
-    right = json.loads(event_of(key)["body"])
+    sent = event_of(key).get("body")
+    right = json.loads(sent) if sent else OPERATIONS[key]["requestBody"]["content"]["application/json"]["example"]
     for (*above, last), value in product(places(right), VALUES):
         body = copy.deepcopy(right)
         reduce(getitem, above, body)[last] = value
