@@ -22,6 +22,7 @@ from edgetrain.sdk.deployment import Deployment
 from edgetrain.server.state.schedules import is_rollout_allowed
 from edgetrain.server.state.trained_tasks import is_trained
 from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.page import Watch
 from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import DESKTOP, PHONE, Open, Site
 from tests.helpers.browser.views import look_at
@@ -175,10 +176,10 @@ def release_two_versions(tab: Page, operator: Deployment) -> None:
     expect(dialog).to_contain_text("This is older than version 2")
     operator.models.rollout(TASK, 2)
     confirm_rollout(tab)
-    expect(dialog.get_by_role("alert")).to_contain_text("version 2 is now offered to 100")
-    look_at("loop-stale", tab)
-    press_button(tab, "Cancel")
+    expect(tab.locator("#notice")).to_contain_text("version 2 is now rolled out to all devices")
+    expect(dialog).to_have_count(0)
     expect(figure(tab, "devices")).to_contain_text("version 2offered to 100 %")
+    look_at("loop-stale", tab)
     expect(tab.locator("#models-status")).to_be_empty()
 
 
@@ -216,7 +217,10 @@ def set_schedule(tab: Page, site: Site, operator: Deployment) -> None:
 
 
 @pytest.mark.timeout(900)
-def test_three_devices_from_a_code_to_a_schedule(site: Site, see: Open, operator: Deployment, tmp_path: Path) -> None:
+def test_three_devices_from_a_code_to_a_schedule(
+    site: Site, see: Open, watch: Watch, operator: Deployment, tmp_path: Path
+) -> None:
+    watch.expect("409")  # the roll-out from a stale dialog
     tab = see(person=site.operator, permissions=["clipboard-read", "clipboard-write"]).page
     tab.goto(f"{site.url}/#tasks/{TASK}/clients")
     with ExitStack() as stack:
