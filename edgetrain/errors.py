@@ -478,7 +478,11 @@ class NameTaken(UsageError):
     """An enrolled device, or a site that has joined, already has this name."""
 
 
-class RolloutChanged(UsageError):
+class ChangedMeanwhile(UsageError):
+    """The subject of a change is no longer as it was shown or read, so the change was not made."""
+
+
+class RolloutChanged(ChangedMeanwhile):
     """The task has another roll-out than the one that should be rolled back."""
 
 

@@ -201,6 +201,10 @@ DEFAULT_FLEET_PAGE: Final = 25
 CHANGES_PAGE: Final = 100
 DEFAULT_CHANGES_PAGE: Final = 25
 REFUSED_CHANGE_DAYS: Final = 90
+#: How long the API remembers an `Idempotency-Key`; its length; and its least length if it encrypts a stored secret.
+ACTION_KEY_HOURS: Final = 24
+MAX_ACTION_KEY_CHARACTERS: Final = 255
+MIN_SECRET_ACTION_KEY_CHARACTERS: Final = 32
 SEARCHED_CHANGES: Final = 1_000  # one request looks through this many for those of a device
 #: A device's history: the changes of version and health that are shown, how long they are kept,
 #: and its runs in each task.

@@ -182,6 +182,8 @@ DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"
 #: The partition of the audit trail of changes through the API, newest first.
 DYNAMO_CHANGES: Final = "CHANGES"
+#: The partition of the API's answers to requests with an `Idempotency-Key`; the sort key is a digest of caller and key.
+DYNAMO_ACTIONS: Final = "ACTIONS"
 #: The partition that says which enrolment code of a name is valid; the sort key is from `dynamo_newest_code`.
 DYNAMO_NEWEST_CODES: Final = "NEWEST-CODES"
 #: The row that a running `edgetrain doctor --deployed` holds as a lock.

@@ -132,7 +132,10 @@ class TaskSchedule(Contract):
     is_removed: bool = Field(default=False, description="It is deleted once its current attempt is charged.")
     is_paused: bool = Field(
         default=False,
-        description="By an operator, or after a restore, a halt or a rollback, until it is resumed, set or run.",
+        description=(
+            "Until it is resumed or run. Setting it also ends a pause after a restore, a halt or a rollback, "
+            "but not that of an operator."
+        ),
     )
     is_paused_by_operator: bool = Field(
         default=False, exclude_if=lambda is_set: not is_set, description="Such a pause needs no attention."

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from botocore.exceptions import ClientError
 
 from edgetrain.contracts.executions import Status
+from edgetrain.errors import TransientError
 from edgetrain.storage.failures import code_of, translated
 
 if TYPE_CHECKING:
@@ -69,12 +70,25 @@ class Executions(Protocol):
         ...
 
 
-def fresh_run_id(task: str, now: datetime) -> str:
+def fresh_run_id(task: str, now: datetime, digest: str | None = None) -> str:
     """Generate an id for a run that has none. It is also the name of the run's first execution.
 
-    A run that is resumed keeps its id, but gets another execution.
+    A run that is resumed keeps its id, but gets another execution. The id ends with random digits, or with the start
+    of a hexadecimal `digest`.
     """
-    return f"{task[:TASK_CHARACTERS]}-{now:%Y%m%d-%H%M%S}-{secrets.token_hex(4)}"
+    return f"{task[:TASK_CHARACTERS]}-{now:%Y%m%d-%H%M%S}-{(digest or secrets.token_hex())[:8]}"
+
+
+def start_once(executions: Executions, name: str, document: str) -> str:
+    """Start the execution with a `name` that only this caller uses, and return its ARN.
+
+    If the name is taken, an earlier request of the caller has started it, and the reply was lost.
+    """
+    if (arn := executions.start(name, document)) is not None:
+        return arn
+    if (earlier := executions.named(name)) is None:
+        raise TransientError(f"execution {name} was started, but Step Functions does not show it yet")
+    return earlier.arn
 
 
 class StepFunctionsExecutions:

@@ -43,7 +43,7 @@ ACCESS_LOG: Final = {
 }
 
 #: Headers that pages of other origins may send, and those that they may read. `x-picture-id` names a stored image.
-CORS_HEADERS: Final = ("authorization", "content-type", "if-none-match")
+CORS_HEADERS: Final = ("authorization", "content-type", "idempotency-key", "if-none-match")
 CORS_EXPOSED: Final = ("etag", "retry-after", "x-model-version", "x-picture-id")
 CORS_MAX_AGE: Final = Duration.hours(1)
 

@@ -24,7 +24,16 @@ from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.server.api.http import CHANGES_TABLE
 from edgetrain.server.api.routes import routes_by_function
-from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RECORDS_CHANGES, RUNS, STATE_TABLE, Function
+from edgetrain.server.api.routes.base import (
+    DATA,
+    KEEPS_ANSWERS,
+    MACHINE,
+    MODELS,
+    RECORDS_CHANGES,
+    RUNS,
+    STATE_TABLE,
+    Function,
+)
 from stacks.constructs.central_workflow import CENTRAL_MACHINE
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.federated import FederatedStack
@@ -95,6 +104,8 @@ class RouteFunctions:
         if any(route.is_recorded for route in FUNCTIONS[name].values()):
             access = replace(spec.access, state_table=(*spec.access.state_table, RECORDS_CHANGES))
             spec = replace(spec, access=access, variables=(*spec.variables, CHANGES_TABLE))
+        if any(route.is_action for route in FUNCTIONS[name].values()):
+            spec = replace(spec, access=replace(spec.access, state_table=(*spec.access.state_table, KEEPS_ANSWERS)))
         # The function gets only the variables that it declares, and none whose value is None. `MACHINE` is the ARN of
         # `spec.machine`, which is FederatedTraining unless the declaration names another.
         values = {**self._variables, MACHINE: self.machines[spec.machine][0]}

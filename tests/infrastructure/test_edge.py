@@ -11,7 +11,7 @@ from edgetrain import keys
 from edgetrain.errors import UsageError
 from edgetrain.server.api.openapi import document, text_of
 from stacks.project import PROJECT
-from tests.helpers.templates.functions import PROVIDER, RECORDING, TICKS, UNTRACED
+from tests.helpers.templates.functions import ACTING, PROVIDER, RECORDING, TICKS, UNTRACED
 from tests.helpers.templates.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text
 
 #: Route -> its key, its rate limit per second and its burst limit.
@@ -497,6 +497,7 @@ def expected(route: str, of_its_own: set[str]) -> set[str]:
     logs = f"${{{route}FunctionLogs.Arn}}"
     always = {f"logs:CreateLogStream {logs}", f"logs:PutLogEvents {logs}"}
     always |= rows("PutItem", "CHANGES") if route in RECORDING else set()
+    always |= rows("GetItem PutItem", "ACTIONS") if route in ACTING else set()
     if route in UNTRACED:
         return of_its_own | always
     return of_its_own | always | {"xray:PutTraceSegments *", "xray:PutTelemetryRecords *"}
@@ -643,7 +644,7 @@ def test_no_other_origin_may_read_unless_it_is_named(aws: Assembly, settled: Ass
     cors = open_api["CorsConfiguration"]
     assert cors["AllowOrigins"] == ["https://app.example", "http://localhost:5173"]
     assert cors["AllowMethods"] == ["GET", "POST"]
-    assert "authorization" in cors["AllowHeaders"]
+    assert {"authorization", "idempotency-key"} <= set(cors["AllowHeaders"])
     assert {"x-picture-id", "x-model-version", "retry-after", "etag"} == set(cors["ExposeHeaders"])
     assert "AllowCredentials" not in cors
 

@@ -41,6 +41,7 @@ export type FailureKind =
   | "worse-than-live"
   | "promotion-failed"
   | "changed-meanwhile"
+  | "outcome-unknown"
   | "run-gone"
   | "run-refused"
   | "report-too-long"
@@ -193,8 +194,9 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "promotion-failed": ({ detail }) => plain(`The promotion failed${detail ? `: ${sentence(detail)}` : "."}`),
   "changed-meanwhile": ({ detail }) =>
     plain(
-      `This was not sent, because the task has changed since you opened this dialog${detail ? `: ${detail}` : ""}. Cancel, and open it again if you still want the change.`,
+      `This was not done, because ${sentence(detail ?? "its subject has changed meanwhile")} The page now shows the present state.`,
     ),
+  "outcome-unknown": () => plain("This was interrupted, and may have been done. The page now shows the present state."),
   "run-gone": () => plain("There is no such run. Choose one from the list of runs."),
   "run-refused": ({ detail }) =>
     plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),

@@ -49,6 +49,8 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
     logger = telemetry.logger
     if table := os.environ.get(CHANGES_TABLE):
         route = _recorded(route, table, lambda: logger.exception("the result of a change was not recorded"))
+        # This comes around the recorder, so that a repeat is not recorded again.
+        route = _guard_repeats(route, table, lambda: logger.exception("the answer to a change was not stored"))
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:
         code = None
@@ -88,6 +90,18 @@ def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
 
     store = ChangeStore(TableRows(client("dynamodb", PROMPT), table))
     return partial(Recorder(store, ROUTES, time.time, failed).call, route)
+
+
+def _guard_repeats(route: Route, table: str, failed: Callable[[], None]) -> Route:
+    """Wrap a route so that a request with an `Idempotency-Key` takes effect once. Its answer is kept in `table`.
+
+    `failed` is called if an answer cannot be stored.
+    """
+    from edgetrain.server.api.idempotency import Idempotency
+    from edgetrain.server.api.routes import ROUTES
+    from edgetrain.storage.rows import TableRows
+
+    return partial(Idempotency(TableRows(client("dynamodb", PROMPT), table), ROUTES, time.time, failed).call, route)
 
 
 def serve_routes(**routes: Route) -> Handler:

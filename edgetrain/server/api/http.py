@@ -12,7 +12,7 @@ parameter or field is refused, so that a typo cannot go unnoticed.
 import math
 import re
 from codecs import BOM_UTF8
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cache
@@ -48,6 +48,19 @@ REVALIDATE: Final = "no-cache"
 #: The environment variable with the state table's name. A function that has it records there the calls that change
 #: something.
 CHANGES_TABLE: Final = "CHANGES_TABLE"
+#: The request header with the id of a change, with which the request can be repeated (`idempotency.py`).
+IDEMPOTENCY_KEY: Final = "Idempotency-Key"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Action:
+    """A change that was requested with an `IDEMPOTENCY_KEY`. Routes use it through `actions.py`."""
+
+    #: A digest of the caller and the key, and the time of the first request with them, in seconds since 1970.
+    id: str
+    first_at: float
+    #: Stores that the route is about to write.
+    begin: Callable[[], None]
 
 
 @dataclass(frozen=True)
@@ -67,6 +80,7 @@ class Request:
     claims: Mapping[str, str] = field(default_factory=dict)
     #: The route as API Gateway writes it: `GET /labels/{task}`.
     route: str = ""
+    action: Action | None = None
 
 
 @dataclass(frozen=True)
@@ -212,6 +226,11 @@ def read_body[Message: Contract](request: Request, kind: type[Message], most: in
         name = ".".join(map(str, first["loc"]))
         where = f"{shown(name)} in the body" if name else "the body"
         raise RequestRefused(f"{where} is invalid: {first['msg']}", code="body_invalid") from error
+
+
+def read_optional_body[Message: Contract](request: Request, kind: type[Message]) -> Message:
+    """Parse a body whose fields are all optional, and which may therefore be empty. Raises as `read_body` does."""
+    return read_body(request, kind) if request.body else kind()
 
 
 def check_size(body: bytes, most: int = limits.MESSAGE_BYTES) -> None:

@@ -18,12 +18,12 @@ from edgetrain import __version__, limits
 from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import Availability, scopes
 from edgetrain.server.api import samples
-from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters, properties_of
+from edgetrain.server.api.http import IDEMPOTENCY_KEY, REVALIDATE, Request, Response, parameters, properties_of
 from edgetrain.server.api.messages import ErrorReply, GatewayReply
 from edgetrain.server.api.openapi_errors import GATEWAY, JSON, Json, header, refusal, refusals
 from edgetrain.server.api.queries import TASK, VERSION
 from edgetrain.server.api.routes import ROUTES
-from edgetrain.server.api.routes.base import ApiRoute, Examples, Reply
+from edgetrain.server.api.routes.base import REPEATED, ApiRoute, Examples, Reply
 
 #: Placeholder in the documentation's copy: a deployed API inserts its own URL.
 SIGN_IN_URL: Final = "https://DOMAIN.auth.REGION.amazoncognito.com"
@@ -56,6 +56,12 @@ PATH_PARAMETERS: Final[dict[str, Json]] = {
     "id": {"schema": TASK, "example": samples.CORRECTION_ID},
 }
 ROUND_ID: Final[Json] = {"description": "The ticket's `round_id`", "schema": {"type": "string"}}
+OF_ACTIONS: Final = {
+    IDEMPOTENCY_KEY: (
+        f"A random id of this change, such as a UUID. For {limits.ACTION_KEY_HOURS} hours, a repeat of the request "
+        "gets the first answer and changes nothing"
+    )
+}
 IF_NONE_MATCH: Final[Json] = {
     "name": "If-None-Match",
     "in": "header",
@@ -157,12 +163,13 @@ def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
     """Describe one route. `schemas` has the JSON schema of each type of body."""
     security = _security(route)
     errors = ("parameter_invalid", *(("body_invalid",) if route.body or route.files else ()), *route.errors)
+    errors += REPEATED if route.is_action else ()
     files = {kind: {"schema": {"type": "string", "contentMediaType": kind}} for kind in route.files}
     content = (_content(route, schemas) if route.body else {}) | files
     optional = {
         "description": route.about,
         "parameters": _parameters(route),
-        "requestBody": content and {"required": True, "content": content},
+        "requestBody": content and {"required": _needs_body(route), "content": content},
     }
     replies = {str(status): _response(reply, schemas) for status, reply in route.replies.items()}
     return {
@@ -173,6 +180,11 @@ def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
         **{key: value for key, value in optional.items() if value},
         "responses": replies | refusals(*errors, public=not security),
     }
+
+
+def _needs_body(route: ApiRoute) -> bool:
+    """Return whether a route refuses an empty body. One that can only have `seen` is optional."""
+    return getattr(route.body, "model_fields", {}).keys() != {"seen"}
 
 
 def _security(route: ApiRoute) -> list[Json]:
@@ -207,9 +219,8 @@ def _parameters(route: ApiRoute) -> list[Json]:
                 "description": field.description or "",
             }
             entries.append({**entry, "schema": schema, **({"example": field.examples[0]} if field.examples else {})})
-    entries += [
-        {"name": name, "in": "header", "required": False, **header(about)} for name, about in route.headers.items()
-    ]
+    headers = {**route.headers, **(OF_ACTIONS if route.is_action else {})}
+    entries += [{"name": name, "in": "header", "required": False, **header(about)} for name, about in headers.items()]
     return [*entries, IF_NONE_MATCH] if 304 in route.replies else entries
 
 

@@ -111,6 +111,12 @@ CODES: Final[dict[str, Meaning]] = {
     ),
     "nothing_to_roll_back": Meaning(CONFLICT, "The task's roll-out has no previous version."),
     "rollout_changed": Meaning(CONFLICT, "The task's roll-out does not have this `sequence`."),
+    "changed_meanwhile": Meaning(CONFLICT, "The subject is no longer as in `seen`. The message says what it is now."),
+    "key_reused": Meaning(CONFLICT, "The caller has used this `Idempotency-Key` for another request."),
+    "outcome_unknown": Meaning(
+        CONFLICT, "The first request with this `Idempotency-Key` was interrupted, and may have made its change."
+    ),
+    "in_progress": Meaning(UNAVAILABLE, "The first request with this `Idempotency-Key` is still in progress."),
     "schedule_invalid": Meaning(BAD_REQUEST, "A time or a budget is invalid, or the schedule's runs would be refused."),
     "schedule_not_found": Meaning(NOT_FOUND, "The task has no such schedule."),
     "device_not_found": Meaning(NOT_FOUND, "There is no device with this id."),

@@ -19,14 +19,16 @@ from typing import Any, Literal, NamedTuple, Protocol
 
 from edgetrain import keys
 from edgetrain.contracts import RunInput, RunRecord, RunRow
-from edgetrain.errors import InvalidRunInput, RunInputDiffers, TransientError, UsageError
+from edgetrain.contracts.seen import SeenRun
+from edgetrain.errors import InvalidRunInput, RunInputDiffers, UsageError
 from edgetrain.ids import is_id, name_execution, parse_execution_number
 from edgetrain.server.state.run_history import RunState, find_row, not_found, refuse_deleted_run, settled
+from edgetrain.server.state.seen import check_run
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.resuming import check_resumable, check_same
 from edgetrain.storage.base import ObjectStore, find_record
-from edgetrain.storage.executions import Execution, Executions, fresh_run_id
+from edgetrain.storage.executions import Execution, Executions, fresh_run_id, start_once
 
 
 class RunAccess(Protocol):
@@ -80,10 +82,7 @@ def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: dat
     document = json.dumps(dict(run_input))
     if run_input.get("run_id") is None:
         run_id = fresh_run_id(run_input["task"], now or datetime.now(UTC))
-        arn = played.executions.start(run_id, document)
-        if arn is None:
-            raise TransientError(f"an execution named {run_id!r} was started at the same time: try again")
-        return StartedRun(run_id, arn)
+        return StartedRun(run_id, start_once(played.executions, run_id, document))
     parsed = parse_input(dict(run_input), stored=True)
     run_id = str(parsed.run_id)
     record = find_record(played.runs, keys.run_record(run_id), RunRecord)
@@ -99,7 +98,12 @@ start_run = start_or_resume
 
 
 def resume_run(
-    access: RunAccess, run_id: str, rounds: int | None = None, secure_aggregation: bool | None = None
+    access: RunAccess,
+    run_id: str,
+    rounds: int | None = None,
+    secure_aggregation: bool | None = None,
+    *,
+    seen: SeenRun | None = None,
 ) -> StartedRun:
     """Continue a run after its last finished step.
 
@@ -110,8 +114,10 @@ def resume_run(
         run_id: the run's id.
         rounds: a new, larger total of rounds. By default the run keeps its total.
         secure_aggregation: False confirms that a run without masks may continue without them.
+        seen: the state in which the caller saw the run.
 
     Raises:
+        ChangedMeanwhile: the run is no longer as it was seen.
         RunNotFound: there is no such run.
         UsageError: it has as many rounds already.
         RunInputDiffers: `secure_aggregation` contradicts the run.
@@ -134,7 +140,7 @@ def resume_run(
             raise UsageError(f"run {run_id!r} has {current_rounds} rounds: expected a larger total")
         recorded = recorded.model_copy(update={"rounds": rounds})
         document["rounds"] = rounds
-    return _resume(access, recorded, json.dumps(document, ensure_ascii=False, separators=(",", ":")))
+    return _resume(access, recorded, json.dumps(document, ensure_ascii=False, separators=(",", ":")), seen)
 
 
 def find_stored_input(access: RunAccess, run_id: str) -> StoredInput | None:
@@ -164,15 +170,20 @@ def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
     return latest.input.rounds
 
 
-def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
+def _resume(access: RunAccess, wanted: RunInput, document: str, seen: SeenRun | None = None) -> StartedRun:
     """Join a run that is in progress, leave a complete one as it is, or start its next execution."""
     run_id = str(wanted.run_id)
     row = find_row(access.state_table, run_id)
     if row is None:  # StartRun has not written it yet
+        if seen is not None and (latest := find_latest_execution(access.executions, run_id)) is not None:
+            check_run(seen, SeenRun(status=latest.execution.status, stopped_at=latest.execution.stopped_at))
         return _start(access, wanted, document)
     refuse_deleted_run(row, "resumed")
     # An aborted execution leaves RUNNING in the row, so `settled` also asks Step Functions.
     state = settled(access.state_table, access.executions.describe, row)
+    # Of two callers that pass this check at once, only one starts an execution, because both choose the same name.
+    if seen is not None:
+        check_run(seen, describe_run(access.executions, state, find_running_execution(access.executions, state)))
     if state.status == "SUCCEEDED" and wanted.rounds <= row.rounds:
         return StartedRun(run_id, row.execution_arn, "complete")
     # `settled` assumes a status for an execution that Step Functions does not know. Such a one cannot be joined.
@@ -206,6 +217,14 @@ def find_running_execution(executions: Executions, state: RunState) -> str | Non
         return state.row.execution_arn
     latest = find_latest_execution(executions, state.row.run_id, after=state.row.execution_arn)
     return latest.execution.arn if latest is not None and latest.execution.status == "RUNNING" else None
+
+
+def describe_run(executions: Executions, state: RunState, running: str | None) -> SeenRun:
+    """Return a run as a caller would see it. `running` is the result of `find_running_execution`."""
+    if running is not None:
+        return SeenRun(status="RUNNING")
+    execution = executions.describe(state.row.execution_arn)
+    return SeenRun(status=state.status, stopped_at=None if execution is None else execution.stopped_at)
 
 
 def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str = "") -> StartedRun:

@@ -3,6 +3,8 @@
 #: These functions add to the record of changes, and cannot read it.
 RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel", "PlanRun"}
 RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport", "DownloadModel"}
+#: Those that keep their answers to requests with an `Idempotency-Key`.
+ACTING = {"LaunchRun", "StopRun", "StartPromotion", "RollOutModel", "PlanRun", "InviteToFleet", "ChangeFleet"}
 
 
 #: State -> whether it runs training programs.

@@ -40,7 +40,11 @@ const VIEWS: Partial<Record<PageName, View>> = {
 
 /** Show the view that a link names, until `signal` is aborted. */
 export async function open(link: Link, root: HTMLElement, context: Context, signal: AbortSignal): Promise<void> {
-  const screen = new Screen(root, context, signal);
+  const replaced = new AbortController();
+  const screen = new Screen(root, context, AbortSignal.any([signal, replaced.signal]), () => {
+    replaced.abort();
+    return open(link, root, context, signal);
+  });
   const show = async () => (link.page === "tasks" ? showTask(screen, link) : VIEWS[link.page]?.(screen, link.names));
   await screen.load(() =>
     show().catch((error: unknown) => {

@@ -8,6 +8,8 @@ import { type Child, fill, make } from "../page/elements";
 import type { Notice } from "../page/notice";
 import { OneAtATime } from "../page/one_at_a_time";
 import type { Rights } from "../signin/rights";
+import { DIALOG_KEYS, FORM_KEYS } from "./change_keys";
+import { isOutdated } from "./dialog";
 
 export interface Context {
   readonly api: Api;
@@ -25,7 +27,10 @@ export class Screen {
     { api, notice, rights }: Context,
     /** Aborted when the user opens another link. After that, nothing of this screen reaches the page. */
     readonly signal: AbortSignal,
+    /** Replaces this screen by a new one for the same link. */
+    private readonly reopen: () => Promise<void>,
   ) {
+    FORM_KEYS.forget();
     this.api = api;
     this.rights = rights;
     this.#notice = notice;
@@ -81,13 +86,19 @@ export class Screen {
 
   /**
    * Do work that changes something. A failure is shown even on another screen, because the user relies on the change.
+   * If the screen has turned out to be out of date, it is loaded anew.
    */
   async change(work: () => Promise<void>): Promise<void> {
     this.#notice.clear();
+    DIALOG_KEYS.forget();
     try {
       await work();
     } catch (error) {
-      this.#notice.show(failureOf(error));
+      const failure = failureOf(error);
+      this.#notice.show(failure);
+      if (isOutdated(failure) && !this.signal.aborted) {
+        await this.reopen();
+      }
     }
   }
 

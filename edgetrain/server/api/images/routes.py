@@ -165,6 +165,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=messages.ReviewRequest,
         example={"decision": "accept"},
         records=Records(body=("decision",)),
+        is_repeatable=True,
         function=Function(
             variables=(DATA, STATE_TABLE),
             access=Access(

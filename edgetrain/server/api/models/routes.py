@@ -182,6 +182,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=release_messages.ComparisonRequest,
         example={"version": 2, "beside": 1},
         records=Records(body=("version", "beside")),
+        is_repeatable=True,
         function=PLAN_RUN,
     ),
     "StartPromotion": ApiRoute(
@@ -189,7 +190,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "releases",
         "Deploy a version to the task's endpoint",
         {200: Reply("The promotion has started", release_messages.PromotionEntry)},
-        ("worse_than_live", "worse_than_constant", *OF_DETECTOR),
+        ("worse_than_live", "worse_than_constant", "changed_meanwhile", *OF_DETECTOR),
         "The endpoint stays available. A version that is worse than the live one needs `force`, "
         f"except in a rollback to the previous version. {FOR_RELEASERS}",
         RELEASERS,
@@ -213,7 +214,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "releases",
         "Roll a version out to some or all devices",
         {200: Reply("The roll-out", RolloutDocument)},
-        ("signing_disabled", "version_damaged", "worse_than_live", "worse_than_constant", *OF_DETECTOR),
+        (
+            *("signing_disabled", "version_damaged", "worse_than_live", "worse_than_constant"),
+            *("changed_meanwhile", *OF_DETECTOR),
+        ),
         f"A version that is worse than the one on the devices needs `force`, as in a promotion. {FOR_RELEASERS}",
         RELEASERS,
         body=release_messages.RolloutRequest,

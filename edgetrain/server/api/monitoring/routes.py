@@ -20,6 +20,7 @@ from edgetrain.server.api.models.routes import RELEASERS, ROLL_OUT_MODEL
 from edgetrain.server.api.monitoring.messages import (
     MonitoringOverview,
     NewSchedule,
+    NewStages,
     ScheduleChoice,
     ScheduleStages,
     StoredSchedule,
@@ -60,7 +61,7 @@ def _declare_schedule_route(key: str, summary: str, reply: Reply, *errors: str, 
     These routes share the functions of others (ADR 86). `PLAN_RUN` has the libraries to check a schedule's run. Stages
     allow roll-outs, so only `ROLL_OUT_MODEL`, which may sign these anyway, can set them.
     """
-    errors = ("not_an_operator", "not_an_admin", *errors, *OF_TASK)
+    errors = ("not_an_operator", "not_an_admin", "changed_meanwhile", *errors, *OF_TASK)
     scopes = WATCHERS if fields["function"] is PLAN_RUN else RELEASERS  # the function checks the other one
     return ApiRoute(key, "releases", summary, {200: reply}, errors, FOR_SCHEDULERS, scopes, **fields)
 
@@ -83,7 +84,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "SetSchedule": _declare_schedule_route(
         "POST /schedules/{task}",
-        "Set or replace a schedule, which keeps its stages",
+        "Set or replace a schedule, which keeps its stages and an operator's pause",
         Reply("The schedule", StoredSchedule),
         "schedule_invalid",
         body=NewSchedule,
@@ -97,7 +98,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         Reply("The stages", ScheduleStages),
         "schedule_not_found",
         "signing_disabled",
-        body=ScheduleStages,
+        body=NewStages,
         example={"stages": {"percents": [10, 50, 100], "wait_seconds": 86400}},
         records=Records(body=("stages",)),
         function=ROLL_OUT_MODEL,

@@ -39,6 +39,9 @@ CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys
 #: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route.
 #: `serve_route` then records its calls.
 RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,))
+#: The stack gives this grant to each function with an action (`edgetrain.server.api.idempotency`). Without `Query`, a
+#: function finds only the rows of the keys that it is sent.
+KEEPS_ANSWERS: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ACTIONS,))
 #: Functions that clients poll count those clients, and read when schedules need them awake, to choose their pauses
 #: (`edgetrain.server.api.rounds.pacing`).
 PACES: Final = (
@@ -150,6 +153,8 @@ class ApiRoute:
         body: The type of its JSON body, of which `example` is one.
         files: The media types that it accepts in addition to JSON.
         records: What the record of changes keeps of its calls.
+        is_repeatable: Whether a repeat has no further effect in any case, so that it needs no `Idempotency-Key`.
+        answers_secret: Whether its response has a secret, which may be stored only encrypted.
         function: The Lambda function that serves it.
     """
 
@@ -168,7 +173,15 @@ class ApiRoute:
     #: Optional headers of the request, with their descriptions.
     headers: Mapping[str, str] = field(default_factory=dict)
     records: Records = field(default_factory=Records)
+    is_repeatable: bool = False
+    answers_secret: bool = False
     function: Function = field(kw_only=True)
+
+    @property
+    def is_action(self) -> bool:
+        """Return whether a person or a script changes something with it, so that it takes an `Idempotency-Key`."""
+        is_change = self.is_recorded and not self.key.startswith("GET ") and not self.is_repeatable
+        return is_change and bool(self.scopes) and not self.for_devices
 
     @property
     def is_recorded(self) -> bool:
@@ -200,6 +213,8 @@ IMAGE: Final = (
 )
 FEEDBACK: Final = (*IMAGE, *OBJECTS, "version_invalid", "version_not_found", "file_not_found", *OF_TASK)
 UPDATE: Final = ("ticket_used", "update_too_large", *(code_of_update(error.__name__) for error in UPDATES))
+#: The errors of each route that takes an `Idempotency-Key`.
+REPEATED: Final = ("key_reused", "outcome_unknown", "in_progress")
 #: Errors about a device's token in a request that changes something.
 CHANGING: Final = ("token_for_reading", "token_used")
 

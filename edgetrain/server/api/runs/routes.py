@@ -152,7 +152,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("The run is running or already complete", run_messages.LaunchedRun)},
         (
             *("not_an_admin", "not_an_operator", "version_closed"),
-            *("run_input_invalid", "run_input_differs", "run_not_found", *STORED),
+            *("run_input_invalid", "run_input_differs", "run_not_found", "changed_meanwhile", *STORED),
         ),
         "Only operators, and machine users that also have the scope `release`, may give it `promote`, "
         "or let it send a closed version to clients that could be their own.",
@@ -192,8 +192,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "runs",
         "Stop a run, which keeps its finished rounds (administrators)",
         {200: Reply("The status of the run", run_messages.StoppedRun)},
-        ("not_an_admin", "run_not_found", *STORED),
+        ("not_an_admin", "run_not_found", "changed_meanwhile", *STORED),
         scopes=WATCHERS,
+        body=run_messages.StopRequest,
+        example={"seen": {"status": "RUNNING"}},
         function=Function(
             access=Access(state_table=(READS_RUN,)),
             variables=(MACHINE, STATE_TABLE),
@@ -224,6 +226,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("A link to the report", run_messages.ReportLink)},
         ("not_an_admin", "run_not_found", "too_slow", *STORED),
         scopes=WATCHERS,
+        is_repeatable=True,
         # The function reads what the state WriteReport reads. It may write only interim reports, which have other keys
         # than the report that this state writes at a run's end.
         function=Function(

@@ -14,6 +14,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.seen import SeenRun
 from edgetrain.errors import RequestRefused, RunNotFound
 from edgetrain.federated.privacy.site_names import anonymize_promotion
 from edgetrain.ids import is_id
@@ -22,7 +23,8 @@ from edgetrain.server.api.runs.messages import RunEntry
 from edgetrain.server.api.runs.reasons import reason_of
 from edgetrain.server.state.run_history import RunState, assume_execution, settled
 from edgetrain.server.state.run_numbers import RunPlace
-from edgetrain.server.state.starting import RunExecution, find_latest_execution, find_running_execution
+from edgetrain.server.state.seen import check_run
+from edgetrain.server.state.starting import RunExecution, describe_run, find_latest_execution, find_running_execution
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.executions import Execution, Executions
 
@@ -139,14 +141,17 @@ class Runs:
                     return _build_first_state(run_id, latest)
         raise RequestRefused(f"there is no run {shown(run_id)}", code="run_not_found")
 
-    def stop(self, run_id: str) -> Status:
+    def stop(self, run_id: str, seen: SeenRun | None = None) -> Status:
         """Abort a run in progress and return its status.
 
         Raises:
             RequestRefused: there is no such run.
+            ChangedMeanwhile: the run is no longer as it was `seen`.
         """
         state = self.state(run_id, cached=False)
         running = find_running_execution(self._executions, state)
+        if seen is not None:
+            check_run(seen, describe_run(self._executions, state, running))
         if running is None:
             return state.status
         self._executions.stop(running, "stopped through the API")

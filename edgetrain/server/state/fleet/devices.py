@@ -12,6 +12,7 @@ from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.devices import DeviceState
+from edgetrain.contracts.seen import SeenDevice
 from edgetrain.errors import DeviceNotFound
 from edgetrain.server.state.fleet.codes import Codes
 from edgetrain.server.state.fleet.device_names import DeviceNames
@@ -19,12 +20,13 @@ from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.fleet.pollers import Pollers
 from edgetrain.server.state.fleet.task_devices import TaskDevices
 from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.seen import apply_once, check_device
 from edgetrain.storage.rows import TableRows
 
 
 class DeviceStore(Protocol):
     """The device store that the API and the command line use.
-    Each method raises `TransientError` if a retry may succeed.
+    Each method raises `TransientError` if a retry may succeed, and `ChangedMeanwhile` if a device is not as `seen`.
     """
 
     @property
@@ -64,7 +66,7 @@ class DeviceStore(Protocol):
         """Return all devices, by id."""
         ...
 
-    def revoke(self, device: str, at: str) -> DeviceRow:
+    def revoke(self, device: str, at: str, seen: SeenDevice | None = None) -> DeviceRow:
         """Revoke a device. A device that was revoked before keeps the earlier time.
 
         Raises:
@@ -72,7 +74,7 @@ class DeviceStore(Protocol):
         """
         ...
 
-    def suspend(self, device: str, at: str | None) -> DeviceRow:
+    def suspend(self, device: str, at: str | None, seen: SeenDevice | None = None) -> DeviceRow:
         """Suspend a device, or with None lift its suspension. One that is suspended already keeps the earlier time.
 
         Raises:
@@ -80,7 +82,7 @@ class DeviceStore(Protocol):
         """
         ...
 
-    def rename(self, device: str, name: str) -> DeviceRow:
+    def rename(self, device: str, name: str, seen: SeenDevice | None = None) -> DeviceRow:
         """Change the name in a device's row. `rename_device` also keeps names unique, and their index right.
 
         Raises:
@@ -173,27 +175,30 @@ class DynamoDevices:
         """Read the same rows page by page."""
         return self._rows.all(row_keys.DYNAMO_DEVICES, DeviceRow)
 
-    def revoke(self, device: str, at: str) -> DeviceRow:
+    def revoke(self, device: str, at: str, seen: SeenDevice | None = None) -> DeviceRow:
         """See `DeviceStore`."""
-        return self._change(device, lambda row: {"revoked_at": row.revoked_at or at})
+        return self._change(device, lambda row: {"revoked_at": row.revoked_at or at}, seen)
 
-    def suspend(self, device: str, at: str | None) -> DeviceRow:
+    def suspend(self, device: str, at: str | None, seen: SeenDevice | None = None) -> DeviceRow:
         """See `DeviceStore`."""
         # `at` None lifts the suspension. Otherwise an earlier time stays.
-        return self._change(device, lambda row: {"suspended_at": at and (row.suspended_at or at)})
+        return self._change(device, lambda row: {"suspended_at": at and (row.suspended_at or at)}, seen)
 
-    def rename(self, device: str, name: str) -> DeviceRow:
+    def rename(self, device: str, name: str, seen: SeenDevice | None = None) -> DeviceRow:
         """See `DeviceStore`."""
         # `enrolled_as` keeps the device's first name through all renamings.
-        return self._change(device, lambda row: {"name": name, "enrolled_as": row.enrolled_as or row.name})
+        return self._change(device, lambda row: {"name": name, "enrolled_as": row.enrolled_as or row.name}, seen)
 
-    def _change(self, device: str, fields: Callable[[DeviceRow], dict[str, str | None]]) -> DeviceRow:
+    def _change(
+        self, device: str, fields: Callable[[DeviceRow], dict[str, str | None]], seen: SeenDevice | None
+    ) -> DeviceRow:
         def changed(row: DeviceRow | None) -> DeviceRow:
             if row is None:
                 raise DeviceNotFound(f"there is no device {device}: `edgetrain devices list` lists all devices")
+            check_device(seen, row)
             return row.model_copy(update=fields(row))
 
-        return self._rows.change(row_keys.DYNAMO_DEVICES, device, DeviceRow, changed)
+        return self._rows.change(row_keys.DYNAMO_DEVICES, device, DeviceRow, apply_once(changed))
 
     def spend(self, device: str, token: str, until: float) -> bool:
         """See `DeviceStore`."""

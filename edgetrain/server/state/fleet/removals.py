@@ -8,36 +8,49 @@ its id. `waiting` sends the callbacks that let waiting rounds continue. `now` is
 from datetime import UTC, datetime
 
 from edgetrain.contracts import DeviceRow, SiteRow
+from edgetrain.contracts.seen import SeenDevice, SeenSite
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.site_work import stop_waiting_for
 from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.seen import check_device, check_site
 from edgetrain.server.state.waiting import WaitingTasks
 
 
-def revoke_device(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
+def revoke_device(devices: DeviceStore, device: DeviceRow, now: float, seen: SeenDevice | None = None) -> DeviceRow:
     """Revoke a device's key, and cancel the codes of its name and of its fleet, with which it could return.
 
     If it was revoked before, the codes are kept, because they may have been issued since, for a replacement.
+    Raises `ChangedMeanwhile` if the device is no longer as it was `seen`.
     """
+    check_device(seen, device)
     if device.revoked_at is None:
         for name in filter(None, (device.name, device.fleet)):
             devices.codes.cancel(name, now, is_site=False)
-    return revoke_key(devices, device, now)
+    return revoke_key(devices, device, now, seen)
 
 
-def revoke_key(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
+def revoke_key(devices: DeviceStore, device: DeviceRow, now: float, seen: SeenDevice | None = None) -> DeviceRow:
     """Revoke a device's key, and remove it from the index of the devices that report on each task."""
-    revoked = devices.revoke(device.device, format_time(now))
+    revoked = devices.revoke(device.device, format_time(now), seen)
     devices.task_devices.remove(device.device)
     return revoked
 
 
-def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, now: float) -> None:
+def revoke_site(
+    sites: SiteStore,
+    devices: DeviceStore,
+    waiting: WaitingTasks,
+    site: SiteRow,
+    now: float,
+    seen: SeenSite | None = None,
+) -> None:
     """Remove a site at the operator's request.
 
     Its invitations and its key are revoked first, so that a failure cannot leave a site that is listed as gone but
-    still has them.
+    still has them. Raises `ChangedMeanwhile` if the site is no longer as it was `seen`.
     """
+    # Only the key of this row is revoked, so a site that joins under the name after this check keeps its own.
+    check_site(seen, site)
     devices.codes.cancel(site.name, now, is_site=True)
     devices.revoke(site.device, format_time(now))
     # This revokes the key once more, which changes nothing.

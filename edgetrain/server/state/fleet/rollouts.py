@@ -25,6 +25,7 @@ from edgetrain import keys, limits
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
 from edgetrain.contracts.devices import RolloutDocument, StagePlan, Stages
+from edgetrain.contracts.seen import SeenRollout
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
 from edgetrain.federated.fleet.rollouts import Candidates, compute_first_percent, set_percent
@@ -40,6 +41,7 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.lapses import apply_lapse
 from edgetrain.server.state.rejections import announce_pause, warn_if_still_served
+from edgetrain.server.state.seen import apply_once, check_rollout
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.storage.base import ObjectStore, find_record, read_record, read_verified
 
@@ -96,6 +98,7 @@ class Rollouts:
         *,
         plan: StagePlan | None = None,
         at_least_one: bool = False,
+        seen: SeenRollout | None = None,
     ) -> RolloutDocument:
         """Roll a version out to some or all devices. The others run the previous version.
 
@@ -108,8 +111,10 @@ class Rollouts:
                 compared.
             plan: stages that take the place of `percent`. The same version with the same plan keeps its progress.
             at_least_one: whether to raise a `percent` that would select no device.
+            seen: the roll-out that the caller means to replace.
 
         Raises:
+            ChangedMeanwhile: the roll-out is no longer as it was seen.
             ModelNotFound: the version cannot be run.
             DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
@@ -135,6 +140,7 @@ class Rollouts:
 
         def changed(current: Rollout | None) -> Rollout:
             # This function runs again if another writer has changed the row meanwhile.
+            check_rollout(seen, current)
             refuse_deleted_version(self.models.get, manifest.task, manifest.version)
             if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
                 # The order is renewed, because the stored one may come from a backup and be older than what
@@ -152,7 +158,7 @@ class Rollouts:
                 rollout = self._add_stages(rollout, current, plan, comparison, candidates)
             return _mark_needs(rollout, current, manifest, spec, detector=detector)
 
-        done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
+        done = RolloutDocument.of(self.devices.change_rollout(manifest.task, apply_once(changed)))
         remarks = {"notice": describe_device_audience(apply_lapse(manifest, self.models.get)), "warning": warning}
         return done.model_copy(update={**remarks, "comparison": comparison})
 
@@ -185,7 +191,7 @@ class Rollouts:
         # result reports both.
         schedules = self.devices.schedules.schedules(task)
         candidates = self._find_candidates(task)
-        stored = self.devices.change_rollout(task, changed)
+        stored = self.devices.change_rollout(task, apply_once(changed))
         done = RolloutDocument.of(stored, warn_if_still_served(self.models, schedules, stored))
         done = done.model_copy(update={"notice": announce_pause(schedules)})
         manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)

@@ -14,10 +14,13 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from edgetrain.contracts import CheckIn, SiteRow
+from edgetrain.contracts.seen import SeenSite
+from edgetrain.errors import ChangedMeanwhile
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.site_work import stop_waiting_for
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import TicketStore
+from edgetrain.server.state.seen import apply_once, check_site
 from edgetrain.server.state.waiting import WaitingTasks
 
 
@@ -35,33 +38,55 @@ def restore_client(tickets: TicketStore, tasks: Iterable[str], client: str) -> t
 
 
 def suspend_site(
-    sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, at: str | None
+    sites: SiteStore,
+    devices: DeviceStore,
+    waiting: WaitingTasks,
+    site: SiteRow,
+    at: str | None,
+    seen: SeenSite | None = None,
 ) -> SiteRow:
     """Suspend a site from the time `at` (ISO 8601), or with None lift its suspension. Return the site's row.
 
     Two rows have to agree: runs read the site's row, and the API reads the row of the site's key, which is stored among
     the `devices`. `waiting` resumes the executions that wait for the site's answer.
+
+    Raises:
+        ChangedMeanwhile: the site is no longer as it was `seen`.
     """
 
     def changed(stored: SiteRow | None) -> SiteRow:
         row = stored or site
+        check_site(seen, row)
         # None lifts the suspension. A site that is suspended already keeps the earlier time.
         since = at and (row.suspended_at or at)
         # `device` is the id of the site's key. With another one, a new site has joined under this name.
         return row.model_copy(update={"suspended_at": since}) if row.device == site.device else row
 
+    check_site(seen, site)
     devices.suspend(site.device, at)
-    row = sites.change_site(site.name, changed)
-    # The two writes are not atomic, so another operator may have changed one of the rows meanwhile. The site's row
-    # decides: it is copied to the key's row until it has stayed the same during such a copy.
-    while row.device == site.device:
-        devices.suspend(site.device, row.suspended_at)
-        if (latest := sites.site(site.name) or row) == row:
-            break
-        row = latest
+    try:
+        row = sites.change_site(site.name, apply_once(changed))
+    except ChangedMeanwhile:
+        _copy_to_key(sites, devices, site.device, sites.site(site.name) or site)
+        raise
+    row = _copy_to_key(sites, devices, site.device, row)
     # If this call has suspended the site, and that still holds, runs stop waiting for its unanswered work.
     if at is not None and row.device == site.device and row.suspended_at is not None:
         stop_waiting_for(sites, waiting, site.name, datetime.fromisoformat(at).timestamp())
+    return row
+
+
+def _copy_to_key(sites: SiteStore, devices: DeviceStore, key: str, row: SiteRow) -> SiteRow:
+    """Give the row of a site's `key` the suspension of the site's `row`, and return the latter as it is by then.
+
+    The two writes are not atomic, so another operator may have changed one of the rows meanwhile. The site's row
+    decides: it is copied until it has stayed the same during such a copy.
+    """
+    while row.device == key:
+        devices.suspend(key, row.suspended_at)
+        if (latest := sites.site(row.name) or row) == row:
+            break
+        row = latest
     return row
 
 

@@ -106,7 +106,7 @@ export class ScheduleCards {
 
   async #togglePause(schedule: TaskSchedule): Promise<void> {
     const name = nameOf(schedule);
-    const work = () => this.models.setPause(this.task, name, schedule.is_paused ? "resume" : "pause");
+    const work = () => this.models.setPause(schedule, name, schedule.is_paused ? "resume" : "pause");
     const needsCare = schedule.is_paused && !schedule.is_paused_by_operator;
     const content = [paragraph(explainPause(schedule)), hint("If it was due meanwhile, it trains within a minute.")];
     const question = { title: "Resume the schedule?", content, action: "Resume", work };

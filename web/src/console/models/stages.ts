@@ -77,15 +77,16 @@ export function createStageFields(
   return { part, read: () => (isStaged.checked ? readPlan() : null) };
 }
 
-/** Create the fields that choose between one share of the devices, at first `percent`, and stages. */
+/** Create the fields that choose between one share of the devices, at first `percent`, and stages, at first `plan`. */
 export function createExtentFields(
   percent: number,
   fleet: FleetSize,
+  plan: StagePlan | null = null,
 ): { readonly parts: readonly Child[]; readonly read: () => Extent } {
-  const isStaged = make("input");
+  const isStaged = make("input", { checked: plan !== null });
   const share = wholeNumber(percent, 1, 100);
   const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
-  const staged = createStageFields(isStaged, USUAL_STAGES);
+  const staged = createStageFields(isStaged, plan ?? USUAL_STAGES);
   const isRaised = make("input", { checked: fleet.count > 0 });
   const raising = tick("Raise the share if it would reach no device", isRaised);
   const reach = make("p", { id: "reach", role: "status" });

@@ -15,7 +15,6 @@ import type { Screen } from "../screen";
 import type { Model, Models, Promotion, Rollout, Version } from "./models";
 import { proposePercent } from "./shares";
 import { createExtentFields, isAdvancing } from "./stages";
-import { checkEndpointIsAsShown, checkRolloutIsAsShown } from "./stale";
 import { beforeGoingLive, confirmChange, paragraph } from "./verdict";
 
 /** Offer a version's files. Each is checked against its SHA-256 before it is saved. */
@@ -60,10 +59,7 @@ export async function askPromotion(
   const served = shown.endpoint?.version ?? null;
   const comparison = await models.compare(task, version, served);
   const forcing = createForcing("Promote it anyway", comparison);
-  const work = async () => {
-    await checkEndpointIsAsShown(models, shown);
-    return forcing.send((force) => models.promote(task, version, force));
-  };
+  const work = () => forcing.send((force) => models.promote(task, version, force, served));
   const back =
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
   const content = [
@@ -83,10 +79,14 @@ export async function askRollout(
   models: Models,
   task: string,
   { version, verdict }: Version,
+  { isExtension = false } = {},
 ): Promise<Rollout | null> {
   const [shown, fleet] = await Promise.all([fetchModel(models, task), new Devices(api).countOfTask(task)]);
   const { rollout } = shown;
-  const extent = createExtentFields(proposePercent(rollout, version, fleet), fleet);
+  // The form starts with this version's present share and stages, unless the user has asked to go beyond them.
+  const present = !isExtension && rollout?.state === "ROLLING" && rollout.version === version ? rollout : null;
+  const plan = (isAdvancing(present) && present?.stages?.plan) || null;
+  const extent = createExtentFields(present?.percent ?? proposePercent(rollout, version, fleet), fleet, plan);
   const newer = rollout?.state === "ROLLING" && rollout.version > version ? rollout.version : null;
   const comparison = await models.compare(task, version, replacedOnDevices(rollout, version));
   const isPartial =
@@ -104,7 +104,12 @@ export async function askRollout(
     adviseComparing(comparison),
     newer !== null && paragraph(`This is older than version ${newer}, which is rolled out now.`, "warning"),
     ...extent.parts,
-    isAdvancing(rollout) && hint(`This replaces the stages of version ${rollout?.version}, which have not ended.`),
+    isAdvancing(rollout) &&
+      hint(
+        plan === null
+          ? `This replaces the stages of version ${rollout?.version}, which have not ended.`
+          : "Its stages keep their progress unless you change them.",
+      ),
     hint(
       "Each device checks that the version runs before it uses it. The roll-out halts by itself if it fails on too many.",
     ),
@@ -113,10 +118,7 @@ export async function askRollout(
     ...confirmChange(onTrial?.interface_change),
     confirmWorse(comparison),
   ];
-  const work = async () => {
-    await checkRolloutIsAsShown(models, shown);
-    return forcing.send((force) => models.rollOut(task, version, extent.read(), force));
-  };
+  const work = () => forcing.send((force) => models.rollOut(task, version, extent.read(), force, rollout));
   return ask({ title: `Roll out version ${version} of ${task}?`, content, action: "Roll out", work }, signal);
 }
 

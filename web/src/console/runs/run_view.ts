@@ -79,8 +79,8 @@ class RunView {
     private readonly id: string,
   ) {
     this.#runs = new Runs(screen.api);
-    this.#stop = screen.button("Stop", () => this.#runs.stop(id).then(() => void this.watch(false)));
-    this.#resume = screen.button("Resume", () => this.#runs.resume(id).then(() => void this.watch(true)));
+    this.#stop = screen.button("Stop", () => this.#change("stop"));
+    this.#resume = screen.button("Resume", () => this.#change("resume"));
     this.#writeReport = screen.button("Report", () => this.#openReport());
     this.#all = screen.button("Show all rounds", async () => {
       this.#listed = Number.POSITIVE_INFINITY;
@@ -126,6 +126,12 @@ class RunView {
         throw error;
       }),
     );
+  }
+
+  async #change(change: "stop" | "resume"): Promise<void> {
+    // The buttons are hidden until the run is shown.
+    await this.#runs[change]((this.#watched as WatchedRun).run);
+    void this.watch(change === "resume");
   }
 
   #update(watched: WatchedRun): void {

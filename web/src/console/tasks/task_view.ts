@@ -144,7 +144,7 @@ class TaskView {
   }
 
   async #rollOut(version: Version): Promise<void> {
-    const rollout = await askRollout(this.screen, this.#models, this.task, version);
+    const rollout = await askRollout(this.screen, this.#models, this.task, version, { isExtension: true });
     if (rollout !== null) {
       setText(this.#status, describeNewRollout(rollout));
     }
