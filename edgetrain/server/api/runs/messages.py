@@ -25,6 +25,7 @@ from edgetrain.contracts.executions import Status
 from edgetrain.contracts.listed.results import Epsilon, RunResult, ShownMetric
 from edgetrain.contracts.listed.runs import BriefRun
 from edgetrain.contracts.metrics import ABOUT_MEANS
+from edgetrain.contracts.seen import SEEN, SeenRun
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.verdicts import Verdict
 
@@ -287,3 +288,10 @@ class ResumeRequest(Contract):
     """Id of a stopped or failed run, to resume it with its input."""
 
     run_id: Identifier
+    seen: SeenRun | None = optional(SEEN)
+
+
+class StopRequest(Contract):
+    """The request to stop a run. The body may be empty."""
+
+    seen: SeenRun | None = optional(SEEN)
