@@ -233,10 +233,11 @@ DEVICE_NAMED_COLUMNS: Final = 10  # missing ones, in a report
 DEVICE_COLUMN_CHARACTERS: Final = 100
 DEVICE_REFUSED_SHARE: Final = 0.1  # of its recent input, from which a device is unhealthy
 DEVICE_SILENT_SECONDS: Final = 2 * 24 * 3600  # without a report; twice the longest polling interval
+SMALL_FLEET_DEVICES: Final = 100  # of a task: a request reads up to this many, and the stored summary of more
 SAMPLED_DEVICES: Final = 1_000  # of a task: up to this many are counted, and the number of more is estimated from them
 REPORTS_AT_ONCE: Final = 200  # of earlier releases, that one tick adds to the record of their tasks' devices
 FLEET_CHANGED_DEVICES: Final = 250  # by one request that suspends, restores or revokes a whole fleet
-FLEET_SEARCHED_DEVICES: Final = 2_000  # by one request for the unhealthy ones
+FLEET_SEARCHED_DEVICES: Final = 500  # by one request for the unhealthy ones; fewer if they have several tasks
 #: The version of its program that a device or a site reports.
 SOFTWARE_CHARACTERS: Final = 40
 # A roll-out halts when this fraction of the selected devices failed:

@@ -128,6 +128,13 @@ def dynamo_reporters(task: str) -> str:
 
 #: The row that says how far the reports of earlier releases have been added to the partitions `dynamo_reporters`.
 DYNAMO_REPORTERS_PROGRESS: Final = ("REPORTERS-PROGRESS", "PROGRESS")
+
+
+def dynamo_fleet_summary(task: str) -> tuple[str, str]:
+    """Return the key of a large fleet's summary. Its partition has what WatchFleet records about tasks' devices."""
+    return DYNAMO_REPORTERS_PROGRESS[0], f"SUMMARY#{task}"
+
+
 #: The partition of sites; the sort key is the site's name.
 DYNAMO_SITES: Final = "SITES"
 

@@ -14,6 +14,12 @@ READS_TASK_DEVICES: Final = (
     ),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
 )
+#: Those of a function that calls `TaskDevices.summary`, which also judges the devices' health.
+READS_FLEET_SUMMARY: Final = (
+    *READS_TASK_DEVICES,
+    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
+    Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES,)),
+)
 #: Those of a function that sets, pauses and resumes schedules. It can read what they have spent, but not change it.
 CHANGES_SCHEDULES: Final = (
     Rows(actions=("GetItem", "Query"), partitions=(row_keys.DYNAMO_SCHEDULES,)),

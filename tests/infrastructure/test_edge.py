@@ -447,6 +447,7 @@ GRANTS = {
         *rows("PutItem", "SOURCES", "DUE-JUDGEMENTS"),
         *rows("Query BatchGetItem", "SOURCES", "WATCHES#*#*"),
         *READS_TASK_DEVICES,
+        *rows("Query", "POLLERS"),
         *rows("GetItem PutItem", "REPORTERS#*", "REPORTERS-PROGRESS"),
         *rows("Query PutItem DeleteItem", "DEVICE-FINDINGS"),
         *rows("GetItem PutItem DeleteItem", "WATCH-FLEET"),

@@ -36,9 +36,7 @@ def check_stages(
             "--without-counts needs none."
         )
         return
-    sample = devices.task_devices.sample(task, datetime.now(UTC).timestamp())
-    # The sample has reports of the task's devices. A device has a *source* row only if it has shared counts.
-    if not devices.monitoring.find_sources(sample.reports):
+    if not devices.task_devices.summary(task, datetime.now(UTC).timestamp()).sharing_counts:
         note(
             f"No device has shared counts of task {task} yet, and no stage passes without them. Start devices with "
             "--share-counts, or give --without-counts, which does not compare answers."

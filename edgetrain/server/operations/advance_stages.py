@@ -17,6 +17,7 @@ from datetime import datetime
 from itertools import islice
 from typing import Final
 
+from edgetrain import limits
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.drift import WatchRow
@@ -55,13 +56,18 @@ def advance_stages(
         if staged.stages and staged.is_staged and is_check_due(staged.stages, now)
     ]
     failures = Failures()
+    read = 0
     for rollout, stages in ALLOWANCE.take_shuffled(due):
         task = rollout.ordered.task
         with failures.collect(task):
             evidence = _read_evidence(devices, models, rollout, now.timestamp())
+            read += len(evidence.candidates.ids)
             judged = advance_rollout(rollout, stages, evidence, now)
             if _store_judgement(devices, rollout, judged) and judged.state == "HALTED":
                 measures.add("WatchFleetHalted")
+        # All tasks' devices are rows of one partition, which delivers only a few samples in a second.
+        if read >= limits.SAMPLED_DEVICES:
+            break
     failures.raise_first()
 
 

@@ -31,6 +31,8 @@ WATCHING: Final = (
     Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
     Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_SOURCES)),
     *READS_TASK_DEVICES,
+    # The tasks whose clients ask for work. Their fleets are summarised even without a roll-out.
+    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,)),
     # The devices that report on each task, and how far the reports of earlier releases have been added to these lists.
     # `DYNAMO_REPORTERS_PROGRESS` is the whole key of a row, so `[0]` is its partition.
     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),

@@ -6,7 +6,8 @@ Each call, a *tick*, does these jobs, each within its allowance of time:
 2. It advances or halts staged roll-outs (`advance_stages.py`).
 3. It judges the drift of the versions whose sources have ended a day (`signals.py`).
 4. It checks the devices' health (`health_sweep.py`).
-5. It publishes the metrics that the alarms watch.
+5. It stores the summaries of large fleets (`summarize_fleets.py`).
+6. It publishes the metrics that the alarms watch.
 
 All state is in the state table, so the next tick continues whatever is left.
 
@@ -34,12 +35,13 @@ from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.health_sweep import sweep_health
 from edgetrain.server.operations.signals import Signals, read_reference
+from edgetrain.server.operations.summarize_fleets import summarize_fleets
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore, locate_source
 from edgetrain.storage.base import ObjectStore
 
 logger = logging.getLogger(__name__)
-#: Together with the allowances of the stages and of the sweep, these leave a third of the function's time-out spare.
+#: Together with the allowances of the other jobs, these leave a quarter of the function's time-out spare.
 PARTS_ALLOWANCE: Final = Allowance(processor_seconds=4, seconds=20)
 JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
@@ -70,6 +72,8 @@ def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, n
         # True means that it may have changed the entries, which are then read again.
         if sweep_health(devices, list_rollouts(), list_attention(), measures, now):
             list_attention.cache_clear()
+    with failures.collect("summarising large fleets"):
+        summarize_fleets(devices, list_rollouts(), now)
     _feed_alarms(signals, list_attention(), failures)
     failures.raise_first()
 

@@ -85,7 +85,7 @@ def _count_failure(
     if current.state == "HALTED" or (not is_new_failure and failed < current.halts_at):
         return
     # These are the task's devices, or a sample of them. From them, `count_chosen` computes `halts_at` anew.
-    candidates = devices.task_devices.sample(task, moment.timestamp()).candidates
+    candidates = devices.task_devices.find_candidates(task, moment.timestamp(), size=limits.SMALL_FLEET_DEVICES)
 
     def halted(rollout: Rollout | None) -> Rollout:
         """Return the stored roll-out, halted if it is still the failing one and has enough failures."""

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain, groupby, islice
+from itertools import chain, groupby
 from typing import Final, Literal
 
 from edgetrain import limits
@@ -129,10 +129,14 @@ class Fleet:
             after: The id after which to search; None begins with the first.
             with_missing: Whether to add devices that have fallen silent, or for which a round has waited in vain.
         """
-        # The reports come sorted by device. One device more than the limit is read, so that the loop below can tell
-        # whether any remain.
-        by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
-        page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
+        # The reports come sorted by device. `unread` is the first device that this request does not search, if any.
+        page: dict[str, list[ReportRow]] = {}
+        unread = None
+        for device, reports in groupby(self.devices.reports_after(after), lambda row: row.device):
+            if sum(map(len, page.values())) >= limits.FLEET_SEARCHED_DEVICES:
+                unread = device
+                break
+            page[device] = list(reports)
         assess = self._make_assessor(chain.from_iterable(page.values()))
         # With `with_missing`, this also gets the silent and the absent devices.
         unhealthy = list[str]()
@@ -143,22 +147,27 @@ class Fleet:
             return health == "unhealthy" or (with_missing and health == "silent" and row.reported_at > since)
 
         # Absent devices are known from their check-ins, and may have no report.
-        absent = {device for device in self._find_absent() if device > (after or "")} if with_missing else set()
-        for searched, device in enumerate(sorted({*page, *absent})):
-            if len(unhealthy) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
+        marked = self._list_marked_absent() if with_missing else {}
+        ids = sorted({*page, *(device for one in marked.values() for device in one if device > (after or ""))})
+        ids = [*(device for device in ids if unread is None or device < unread), *filter(None, [unread])]
+        ids = ids[: limits.FLEET_SEARCHED_DEVICES + 1]
+        find = partial(self.devices.task_devices.find, now=self.now())
+        absent = {one.row.device for task in marked for one in find(task, marked[task] & {*ids}) if one.is_absent}
+        for searched, device in enumerate(ids):
+            if len(unhealthy) == limit or device == unread or searched == limits.FLEET_SEARCHED_DEVICES:
                 break
             after = device
-            if device in absent or any(map(is_wanted, page[device])):
+            if device in absent or any(map(is_wanted, page.get(device, ()))):
                 unhealthy.append(device)
         else:  # all remaining devices were searched
             after = None
         return [row for row in self.devices.devices_by_id(unhealthy) if row.revoked_at is None], after
 
-    def _find_absent(self) -> set[str]:
-        """Return the ids of the devices for which a round of any task has waited in vain."""
-        find = partial(self.devices.task_devices.find_absent, now=self.now())
+    def _list_marked_absent(self) -> dict[str, set[str]]:
+        """Return, by task, the ids of the clients for which a round has waited in vain."""
+        tasks = trained_tasks(self.models)
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            return {member.row.device for absent in pool.map(find, trained_tasks(self.models)) for member in absent}
+            return dict(zip(tasks, pool.map(self.devices.task_devices.list_marked_absent, tasks), strict=True))
 
     def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
         """Return a function that describes any of these reports, with its device's health.

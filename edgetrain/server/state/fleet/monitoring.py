@@ -136,6 +136,11 @@ class MonitoringStore:
         ]
         return {(row.source, row.task): row for row in self._rows.get_many(wanted, SourceRow)}
 
+    def find_sharing(self, task: str, version: int, devices: Iterable[str]) -> set[str]:
+        """Return those of these devices that have shared counts of a version."""
+        wanted = [(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(device, task, version)) for device in devices]
+        return {row.source for row in self._rows.get_many(wanted, SourceRow)}
+
     def forget(self, source: str, task: str | None = None) -> None:
         """Delete a source's counts, for one task or for all. The next tick judges the remaining sources again."""
         for key, counts in self.read_received():

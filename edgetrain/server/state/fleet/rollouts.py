@@ -223,7 +223,7 @@ class Rollouts:
         These are the task's devices. If it has none yet, they are the devices that have enrolled but not started.
         """
         record = self.devices.task_devices
-        candidates = record.sample(task, self.now().timestamp()).candidates
+        candidates = record.find_candidates(task, self.now().timestamp())
         return candidates if candidates.total else record.find_newcomers()
 
     def _sign_order(

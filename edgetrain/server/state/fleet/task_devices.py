@@ -5,6 +5,9 @@ counter is kept: each answer is computed from these rows and the devices' own, s
 cannot falsify it. Device ids are hashes, so the first rows are a random sample of a large fleet, from which its size is
 estimated.
 
+A sample costs up to three read units for each device, and a partition delivers 3,000 a second. So requests read only a
+*small* fleet afresh. Of a larger one, WatchFleet takes the sample, and stores its summary and its ids in one row.
+
 A *report* is a device's latest status on one task. Reports are stored by device, so the *index* lists their devices by
 task. *Work* is taking part in a round. A *roll-out* brings a new version to a task's devices. In the state table,
 `page` returns some rows and the last one's sort key, or None in its place if no more follow.
@@ -15,16 +18,19 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Final
 
 from edgetrain import limits
 from edgetrain.common import row_keys
-from edgetrain.contracts import CheckIn, Contract, DeviceRow, Identifier, ReportRow
+from edgetrain.contracts import CheckIn, Contract, DeviceRow, Identifier, ReportRow, Rollout
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import DeviceState
+from edgetrain.contracts.fleet_summary import DeviceGroup, FleetSummary, VersionDevices
+from edgetrain.federated.fleet.health import assess_health
 from edgetrain.federated.fleet.rollouts import Candidates
 from edgetrain.server.state.changes import new_position
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
 
 #: A device belongs to a task for this long after it was last seen with it.
@@ -36,6 +42,12 @@ BROWSERS_FROM = "b-"
 BROWSERS_TO = "b."
 #: The digits of a device's id, in order.
 DIGITS: Final = "0123456789abcdef"
+#: A stored summary is renewed after this time for each sampled device: 1 minute for 200, and 5 for a full sample.
+SUMMARY_SECONDS_PER_DEVICE: Final = 0.3
+#: If the ticks have not renewed it for this long, requests estimate from a small sample instead.
+SUMMARY_VALID_SECONDS: Final = 1_800
+#: The most names in each group of a summary.
+NAMED_DEVICES: Final = 3
 
 
 class Reporter(Contract):
@@ -52,6 +64,14 @@ class _Progress(Contract):
 
     after: str | None = None
     is_complete: bool = False
+
+
+class _StoredSample(Contract):
+    """What WatchFleet has found in its last sample of a large fleet."""
+
+    summary: FleetSummary
+    ids: tuple[str, ...]
+    sampled_at: float
 
 
 @dataclass(frozen=True)
@@ -82,8 +102,12 @@ class TaskDevice:
     @property
     def may_train(self) -> bool:
         """Return whether it asks for work, and neither an operator nor refused updates have suspended it."""
-        # `set_aside_at` is the suspension after refused updates, and `suspended_at` is the operator's.
-        return self.check_in is not None and not (self.check_in.set_aside_at or self.row.suspended_at)
+        return self.trains and not self.is_suspended
+
+    @property
+    def is_suspended(self) -> bool:
+        """Return whether an operator (`suspended_at`) or refused updates (`set_aside_at`) have suspended it."""
+        return bool(self.row.suspended_at or (self.check_in and self.check_in.set_aside_at))
 
 
 @dataclass(frozen=True)
@@ -98,11 +122,33 @@ class DeviceCount:
 
 
 @dataclass(frozen=True)
+class _Ids:
+    """The ids in one page of rows. `last` is the id up to which the page is complete, or None if no page follows."""
+
+    ids: frozenset[str]
+    last: str | None
+
+
+@dataclass(frozen=True)
 class DeviceSample:
-    """All of a task's devices by id, or a random sample of a large fleet, and the fleet's numbers."""
+    """All of a task's devices by id, or a random sample of a large fleet. `pages` are where their ids come from."""
 
     devices: tuple[TaskDevice, ...]
-    count: DeviceCount
+    pages: Sequence[_Ids]
+
+    def estimate(self, is_counted: Callable[[TaskDevice], bool]) -> int:
+        """Return how many devices of the whole fleet are of a kind."""
+        return _estimate({one.row.device for one in self.devices if is_counted(one)}, self.pages)
+
+    @property
+    def count(self) -> DeviceCount:
+        """Return the fleet's numbers."""
+        return DeviceCount(
+            total=self.estimate(lambda _: True),
+            training=self.estimate(lambda member: member.trains),
+            may_train=self.estimate(lambda member: member.may_train),
+            is_exact=_is_whole(self.pages),
+        )
 
     @property
     def candidates(self) -> Candidates:
@@ -115,14 +161,6 @@ class DeviceSample:
         return [one.report for one in self.devices if one.report is not None]
 
 
-@dataclass(frozen=True)
-class _Ids:
-    """The ids in one page of rows. `last` is the id up to which the page is complete, or None if no page follows."""
-
-    ids: frozenset[str]
-    last: str | None
-
-
 class TaskDevices:
     """The record in one table. Revoked devices, sites and browsers are not in it.
     Methods raise `TransientError` if a retry may succeed.
@@ -131,30 +169,53 @@ class TaskDevices:
     def __init__(self, rows: TableRows) -> None:
         self._rows = rows
 
+    def summary(self, task: str, now: float) -> FleetSummary:
+        """Return the summary of a task's devices: a current one of a small fleet, and the stored one of a large fleet.
+
+        Until WatchFleet has stored one, it is estimated from a small sample. The caller needs `READS_FLEET_SUMMARY`.
+        """
+        pages, stored = self._look_up(task, now)
+        return stored.summary if stored else self._summarize(task, self._read_sample(task, pages, now), now)
+
     def count(self, task: str, now: float) -> DeviceCount:
-        """Return the numbers of a task's devices. They are exact up to `limits.SAMPLED_DEVICES`."""
-        return self.sample(task, now).count
+        """Return the main numbers of `summary`, with fewer reads and grants."""
+        pages, stored = self._look_up(task, now)
+        if stored is None:
+            return self._read_sample(task, pages, now).count
+        summary = stored.summary
+        return DeviceCount(summary.total, summary.training, summary.may_train, summary.is_exact)
+
+    def find_candidates(self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES) -> Candidates:
+        """Return the devices that a roll-out can select. Of a large fleet, no device's own rows are read.
+
+        Until WatchFleet has stored its sample, they are the first `size` ids, of which a few may have left the task.
+        """
+        pages, stored = self._look_up(task, now)
+        if stored is not None:
+            return Candidates(stored.ids, stored.summary.total)
+        if _is_whole(pages):
+            return self._read_sample(task, pages, now).candidates
+        if size > limits.SMALL_FLEET_DEVICES:
+            pages = self._read_ids(task, size, None)
+        ids = {device for page in pages for device in page.ids}
+        return Candidates(sorted(ids), _estimate(ids, pages))
+
+    def renew_summary(self, task: str, now: float) -> int:
+        """Sample a large fleet and store the result, if that is due. Return how many devices were read."""
+        pages, stored = self._look_up(task, now)
+        if _is_whole(pages) or (stored and now < stored.sampled_at + len(stored.ids) * SUMMARY_SECONDS_PER_DEVICE):
+            return 0
+        sample = self.sample(task, now)
+        row = _StoredSample(summary=self._summarize(task, sample, now), ids=(*sample.candidates.ids,), sampled_at=now)
+        self._rows.put(*row_keys.dynamo_fleet_summary(task), row, expires_at=now + SUMMARY_VALID_SECONDS)
+        return max(len(page.ids) for page in sample.pages)
 
     def sample(self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES) -> DeviceSample:
         """Return the first `size` devices that report and the first `size` that ask for work.
 
-        The result also has the numbers of all devices, which are estimates if there are more.
+        A request must not call this with more than `limits.SMALL_FLEET_DEVICES`.
         """
-        pages = self._read_ids(task, size, None)
-        devices = self.find(task, {device for page in pages for device in page.ids}, now)
-
-        def count(is_counted: Callable[[TaskDevice], bool]) -> int:
-            ids = {member.row.device for member in devices if is_counted(member)}
-            # Each page gives an estimate from its own range of ids. The largest counts, but no less than was found.
-            return max(len(ids), *(estimate_count(len(ids & page.ids), page.last) for page in pages))
-
-        numbers = DeviceCount(
-            total=count(lambda _: True),
-            training=count(lambda member: member.trains),
-            may_train=count(lambda member: member.may_train),
-            is_exact=all(page.last is None for page in pages),
-        )
-        return DeviceSample(tuple(devices), numbers)
+        return self._read_sample(task, self._read_ids(task, size, None), now)
 
     def page(
         self, task: str, now: float, *, limit: int, after: str | None = None
@@ -175,7 +236,7 @@ class TaskDevices:
 
     def has_revoked_trainers(self, task: str) -> bool:
         """Return whether revoked devices are among the first that have asked for a task's work."""
-        ids = self._read_check_ins(task, limits.SAMPLED_DEVICES, None).ids
+        ids = self._read_check_ins(task, limits.SMALL_FLEET_DEVICES, None).ids
         rows = self._rows.get_many([(row_keys.DYNAMO_DEVICES, device) for device in sorted(ids)], DeviceRow)
         return any(row.revoked_at for row in rows)
 
@@ -191,10 +252,13 @@ class TaskDevices:
         found = (TaskDevice(row, reports.get(row.device), check_ins.get(row.device)) for row in rows)
         return [one for one in found if one.report or one.check_in]
 
-    def find_absent(self, task: str, now: float) -> list[TaskDevice]:
-        """Return a task's absent devices. This reads one page, because rounds mark them only in small fleets."""
+    def list_marked_absent(self, task: str) -> set[str]:
+        """Return the ids of the clients that rounds have marked as absent. `find` tells which of them still are.
+
+        This reads one page, because rounds mark none in a larger fleet.
+        """
         rows, _ = self._rows.page(row_keys.dynamo_check_ins(task), CheckIn, limit=limits.MAX_AWAITED_CLIENTS)
-        return [one for one in self.find(task, (row.client for row in rows if row.is_absent), now) if one.is_absent]
+        return {row.client for row in rows if row.is_absent}
 
     def read_reporters(self, task: str) -> Iterator[str]:
         """Read page by page the ids in a task's index. `find` tells which of them still belong to it."""
@@ -261,6 +325,54 @@ class TaskDevices:
         self._rows.put(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress(after=last, is_complete=last is None))
         return last is None
 
+    def _look_up(self, task: str, now: float) -> tuple[Sequence[_Ids], _StoredSample | None]:
+        """Read as many ids as a small fleet has. If more follow, also the stored sample, unless that is too old."""
+        pages = self._read_ids(task, limits.SMALL_FLEET_DEVICES, None)
+        stored = None if _is_whole(pages) else self._rows.get(*row_keys.dynamo_fleet_summary(task), _StoredSample)
+        return pages, stored if stored and now < stored.sampled_at + SUMMARY_VALID_SECONDS else None
+
+    def _read_sample(self, task: str, pages: Sequence[_Ids], now: float) -> DeviceSample:
+        return DeviceSample(tuple(self.find(task, {device for page in pages for device in page.ids}, now)), pages)
+
+    def _summarize(self, task: str, sample: DeviceSample, now: float) -> FleetSummary:
+        reports = sample.reports
+        rollout = self._rows.get(row_keys.DYNAMO_ROLLOUTS, task, Rollout) if reports else None
+        monitoring = MonitoringStore(self._rows)
+        sources = monitoring.find_sources(reports)
+        health = {row.device: assess_health(row, rollout, now, sources.get((row.device, task))) for row in reports}
+        sharing = {device for device, _ in sources}
+        if rollout is not None:
+            # A device that has just changed its version has shared counts only of the one that it has left.
+            left = rollout.rejected_version or rollout.ordered.previous
+            changed = (row.device for row in reports if row.device not in sharing and row.report.version != left)
+            sharing |= monitoring.find_sharing(task, left, changed) if left else set()
+
+        def group(is_member: Callable[[TaskDevice], bool]) -> DeviceGroup:
+            names = sorted(one.row.name for one in sample.devices if is_member(one))
+            return DeviceGroup(count=sample.estimate(is_member), names=tuple(names[:NAMED_DEVICES]))
+
+        def count_running(version: int | None) -> VersionDevices:
+            running = sample.estimate(lambda one: one.report is not None and one.report.report.version == version)
+            return VersionDevices(version=version, devices=running)
+
+        count = sample.count
+        examples = [one.check_in.availability.examples for one in sample.devices if one.check_in and one.may_train]
+        versions = sorted({row.report.version for row in reports}, key=lambda version: -(version or 0))
+        return FleetSummary(
+            total=count.total,
+            training=count.training,
+            may_train=count.may_train,
+            suspended=sample.estimate(lambda one: one.is_suspended),
+            versions=tuple(map(count_running, versions)),
+            unhealthy=group(lambda one: one.report is not None and health[one.row.device].health == "unhealthy"),
+            silent=group(lambda one: one.report is not None and health[one.row.device].health == "silent"),
+            absent=group(lambda one: one.is_absent),
+            examples=sum(examples) * count.may_train // max(len(examples), 1),
+            sharing_counts=sample.estimate(lambda one: one.row.device in sharing),
+            is_exact=count.is_exact,
+            made_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds"),
+        )
+
     def _read_progress(self) -> _Progress:
         return self._rows.get(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress) or _Progress()
 
@@ -272,7 +384,9 @@ class TaskDevices:
         reporters, last = self._rows.page(row_keys.dynamo_reporters(task), Reporter, limit=limit, after=after)
         pages = [_Ids(frozenset(one.device for one in reporters), last), self._read_check_ins(task, limit, after)]
         if not self._read_progress().is_complete:
-            pages.append(self._read_reports(task, after))
+            page = self._read_reports(task, after)
+            first = sorted(page.ids)[:limit]
+            pages.append(page if len(page.ids) <= limit else _Ids(frozenset(first), first[-1]))
         return pages
 
     def _read_check_ins(self, task: str, limit: int, after: str | None) -> _Ids:
@@ -296,6 +410,17 @@ class TaskDevices:
         # The page may end among the last device's reports, so its report on this task is read separately.
         cut = self._rows.get_many([(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(rows[-1].device, task))], ReportRow)
         return _Ids(frozenset(ids | {row.device for row in cut}), rows[-1].device)
+
+
+def _is_whole(pages: Sequence[_Ids]) -> bool:
+    """Return whether these pages have the ids of all devices."""
+    return all(page.last is None for page in pages)
+
+
+def _estimate(ids: set[str], pages: Sequence[_Ids]) -> int:
+    """Estimate how many devices of a kind there are, if these pages have the `ids` of that kind."""
+    # Each page gives an estimate from its own range of ids. The largest counts, but no less than was found.
+    return max(len(ids), *(estimate_count(len(ids & page.ids), page.last) for page in pages))
 
 
 def estimate_count(found: int, last: str | None) -> int:

@@ -158,7 +158,7 @@ def test_renaming_to_a_taken_name_does_not_advise_revoking_its_owner(console: Co
 
 
 def test_unhealthy_devices_are_found_page_by_page(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("edgetrain.limits.FLEET_SEARCHED_DEVICES", 3)
+    monkeypatch.setattr("edgetrain.limits.FLEET_SEARCHED_DEVICES", 6)  # the reports of three devices
     for name in "abcdefg":
         console.add_device(name, name)
         for task in ("one", "two"):

@@ -104,7 +104,14 @@ def test_an_idle_tick_writes_logs_and_measures_nothing(fleet, caplog, monkeypatc
     assert (fleet.tick(), caplog.text, Counter(fleet.cloud.table.reads)) == (
         {},
         "",
-        {"ROLLOUTS": 1, "REPORTERS-PROGRESS": 1, "WATCH-FLEET": 2, "DEVICE-REPORTS": 3, "SOURCES": 3},
+        {
+            "ROLLOUTS": 1,
+            "REPORTERS-PROGRESS": 2,
+            "REPORTERS#objects": 3,
+            "WATCH-FLEET": 2,
+            "DEVICE-REPORTS": 3,
+            "SOURCES": 3,
+        },
     )
 
 

@@ -1,20 +1,12 @@
 """The record of a task's devices, and that no tick or request reads more of a larger fleet."""
 
-import hashlib
 from collections import Counter
-from datetime import UTC, datetime
 
 import pytest
 
 from edgetrain import limits
-from edgetrain.common import row_keys
 from edgetrain.contracts import (
-    Availability,
-    CheckIn,
-    DeviceReport,
-    DeviceRow,
     PrivacyBudget,
-    ReportRow,
     RunShare,
     VersionFailure,
 )
@@ -27,57 +19,9 @@ from edgetrain.server.state.fleet.removals import revoke_device
 from edgetrain.server.state.fleet.task_devices import DeviceCount
 from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.privacy_budgets import charged_devices
-from edgetrain.storage.rows import TableRows
-from tests.helpers.fakes.devices import Deployment
+from tests.helpers.fakes.fleets import Fleet
 
 DAY = 86_400
-
-
-class Fleet(Deployment):
-    def __post_init__(self):
-        super().__post_init__()
-        self.rows = TableRows(self.table, "table")
-        self.record = self.devices.task_devices
-
-    def enrol(self, name, **fields):
-        device = hashlib.sha256(str(name).encode()).hexdigest()[:20]
-        row = DeviceRow(device=device, name=f"n{name}", public_key="", enrolled_at="", **fields)
-        self.rows.put(row_keys.DYNAMO_DEVICES, device, row)
-        return device
-
-    def report(self, device, task="objects", *, is_earlier=False, version=1):
-        """Store a report. An earlier release wrote only its own row."""
-        counts = dict.fromkeys(("pictures", "errors", "queued", "dropped"), 0)
-        report = DeviceReport(task=task, version=version, software="1", answered=1_000, **counts)
-        row = ReportRow(device=device, report=report, reported_at=datetime.fromtimestamp(self.now, UTC).isoformat())
-        if is_earlier:
-            self.rows.put(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(device, task), row)
-        else:
-            self.devices.put_report(row)
-        return device
-
-    def ask_for_work(self, client, kind="device", **fields):
-        row = CheckIn(client=client, kind=kind, availability=Availability(examples=9), seen_at=self.now, **fields)
-        self.rows.put(row_keys.dynamo_check_ins("objects"), client, row)
-        return client
-
-    def count(self):
-        return self.record.count("objects", self.now)
-
-    def read_pages(self, limit):
-        found = []
-        after = None
-        while True:
-            page, after = self.record.page("objects", self.now, limit=limit, after=after)
-            assert len(page) <= limit
-            found += [one.row.device for one in page]
-            if after is None:
-                return found
-
-    def count_reads(self, call):
-        self.table.reads.clear()
-        call()
-        return len(self.table.reads)
 
 
 @pytest.fixture
@@ -150,6 +94,7 @@ def measure_reads(size):
     ids = [fleet.report(fleet.enrol(number), version=2) for number in range(size)]
     for device in ids[::4]:
         fleet.ask_for_work(device)
+    fleet.record.renew_summary("objects", fleet.now)
     count = fleet.count()
     assert (count.total, count.training) == pytest.approx((size, size / 4), rel=0.1)
     assert not count.is_exact
