@@ -163,12 +163,12 @@ def release_two_versions(tab: Page, operator: Deployment) -> None:
     press_button(tab, "Close")
     open_dialog(tab, "Roll out: version 2")
     expect(dialog).to_contain_text("Both were measured on the devices")
-    expect(tab.get_by_label("Per cent")).to_have_value("34")
+    expect(tab.get_by_label("Per cent")).to_have_value("33")
     tab.get_by_label("Per cent").fill("1")
-    expect(tab.locator("#reach")).to_contain_text("of 3 devices is less than one")
+    expect(tab.locator("#reach")).to_contain_text("This reaches 1 of 3 devices.")
     look_at("loop-share", tab)
     confirm_rollout(tab)
-    expect(figure(tab, "devices")).to_have_text(re.compile(r"^version 2offered to .*\([123] at the roll-out"))
+    expect(figure(tab, "devices")).to_have_text(re.compile(r"^version 2offered to .*\(1 at the roll-out"))
 
     # Another operator changes the roll-out while a dialog is open.
     open_dialog(tab, "Roll out: version 1")
@@ -202,7 +202,7 @@ def set_schedule(tab: Page, site: Site, operator: Deployment) -> None:
     look_at("loop-versions", tab)
     (entry,) = operator.schedules.list(TASK).schedules
     assert (entry.schedule.every_seconds, entry.schedule.input["rounds"]) == (2 * 86_400, 2)
-    assert entry.schedule.rollout == StagePlan(percents=(50, 100), wait_seconds=86_400, needs_counts=False)
+    assert entry.schedule.rollout == StagePlan(percents=(50, 100), wait_seconds=86_400)
     assert is_rollout_allowed(site.api.cloud.federation.models, TASK, entry.schedule.rollout)
     press_button(tab, "Pause: scheduled retraining")
     expect(tab.get_by_role("button", name="Resume: scheduled retraining")).to_be_focused()
@@ -210,7 +210,7 @@ def set_schedule(tab: Page, site: Site, operator: Deployment) -> None:
     tab.keyboard.press("Enter")
     expect(tab.locator("#schedule-status")).to_have_text("The schedule is resumed.")
     assert operator.schedules.list(TASK).schedules == (entry,)
-    stages = {"stages": "50,100", "needs_counts": False}
+    stages = {"stages": "50,100"}
     by_command = operator.schedules.set(TASK, every="2d", monthly_dollars=3, rounds=2, **stages).schedule
     assert by_command.model_dump(exclude={"set_at"}) == entry.schedule.model_dump(exclude={"set_at"})
 

@@ -159,7 +159,7 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
     tab.get_by_label("Percentages").fill("20 %, 100 %")
     tab.get_by_label("Shortest time").fill("2")
     tab.get_by_label("Unit").select_option("hours")
-    tab.get_by_label("Compare the answers").uncheck()
+    tab.get_by_label("Compare their answers").select_option("Never")
     look_at("stages-dialog", tab)
     watch.expect("409")
     tab.get_by_role("dialog").locator("[type=submit]").click()
@@ -175,8 +175,8 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
         tab.clock.fast_forward("01:00")
         return devices.rollout(two_versions)
 
-    hours_ago, days_ago = ((datetime.now(UTC) - timedelta(hours=hours)).isoformat() for hours in (3, 48))
-    expect(tab.locator("#model-figures .warning")).to_contain_text(judge_stage(began_at=hours_ago).stages.waits_for)
+    hours_ago, days_ago = ((datetime.now(UTC) - timedelta(hours=hours)).isoformat() for hours in (3, 72))
+    expect(tab.locator("#model-figures .warning")).to_contain_text(judge_stage(began_at=hours_ago).waiting.sentence)
     look_at("stages", tab)
     reason = judge_stage(began_at=days_ago, checked_at=hours_ago, waits_for="devices").halt_reason
     expect(figure(tab, "devices")).to_have_text(f"version 1version 2 was halted: {reason}")

@@ -1,22 +1,21 @@
 """Decide which version each device runs during a roll-out, and when a roll-out halts.
 
-A *roll-out* gives a new version to a percentage of a task's devices, while the others keep the previous one. No list of
-the chosen devices is stored: a hash of the task, the device's id and the sequence of the roll-out's first order
-decides. If enough devices report that the version fails, the roll-out halts, and all return to the previous version.
+A *roll-out* gives a new version to a percentage of a task's devices, while the others keep the previous one.
+`selection.py` chooses them. If enough devices report that the version fails, the roll-out halts, and all return to the
+previous one.
 
 An *order* is the signed part of a roll-out, which names both versions. Its *sequence* rises whenever it is signed
 again, as for another percentage. Operators see the roll-out's `number` instead, which stays the same.
 """
 
-import hashlib
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from datetime import datetime
-from typing import NamedTuple
 
 from edgetrain import limits
-from edgetrain.contracts import DeviceReport, Rollout, RolloutOrder, VersionFailure
+from edgetrain.contracts import DeviceReport, Rollout, VersionFailure
 from edgetrain.contracts.devices import Lack
+from edgetrain.federated.fleet.selection import Candidates, count_selected, make_selector, select
 from edgetrain.federated.fleet.software import (
     APPLIES_THRESHOLDS,
     AVERAGES_BOXES,
@@ -30,8 +29,6 @@ from edgetrain.federated.fleet.software import (
     has_headers,
 )
 
-#: Number of equal parts into which devices are divided: a hundredth of a per cent each.
-PARTS = 10_000
 #: What is said about a version that a device cannot run before an upgrade. The braces stand for the device. The lacks
 #: "onnxruntime" and "edgetrain" have no entry, because their messages have another form.
 LACKS: Mapping[Lack | None, str] = {
@@ -45,52 +42,29 @@ LACKS: Mapping[Lack | None, str] = {
 }
 
 
-class Candidates(NamedTuple):
-    """The devices that a roll-out can select: the ids of all or of a random sample, and the number of all."""
-
-    ids: Sequence[str]
-    total: int
-
-
-def is_chosen(order: RolloutOrder, percent: int, device: str) -> bool:
-    """Return whether a device is among the first `percent` of a roll-out.
-
-    The result is stable: a device selected at 10 per cent is also selected at 20.
-    Each roll-out begins with other devices. `order` has to be the roll-out's `first_order`.
-    """
-    return compute_first_percent(order, device) <= percent
-
-
-def compute_first_percent(order: RolloutOrder, device: str) -> int:
-    """Return the smallest percentage at which a roll-out selects a device."""
-    digest = hashlib.sha256(f"{order.task}/{order.sequence}/{device}".encode()).digest()
-    # The hash gives one of `PARTS` places, which is converted into a percentage from 1 to 100.
-    return int.from_bytes(digest[:8]) % PARTS * 100 // PARTS + 1
-
-
 def set_percent(rollout: Rollout, percent: int, candidates: Candidates, now: datetime) -> Rollout:
     """Return a roll-out to this percentage of its task's devices."""
-    changed = rollout.model_copy(update={"percent": percent, "changed_at": now.isoformat(timespec="seconds")})
-    return count_chosen(changed, candidates)
+    return fit_share(rollout, percent, candidates).model_copy(update={"changed_at": now.isoformat(timespec="seconds")})
+
+
+def fit_share(rollout: Rollout, percent: int, candidates: Candidates) -> Rollout:
+    """Return a roll-out that selects this percentage of the devices as they are now."""
+    if rollout.stages is None or not rollout.stages.plan.compares_answers:
+        candidates = candidates._replace(sharing=frozenset())
+    selection = select(rollout, percent, candidates)
+    return count_chosen(rollout.model_copy(update={"percent": percent, "selection": selection}), candidates)
 
 
 def count_chosen(rollout: Rollout, candidates: Candidates) -> Rollout:
     """Return a roll-out with the number of its selected devices, and of the failures that halt it."""
-    # The signed order gets a new sequence at each renewal. With the first one, the selection stays the same.
-    order = rollout.first_order
-    percent = rollout.percent
-    chosen = sum(is_chosen(order, percent, device) for device in candidates.ids)
-    # If the ids are only a sample, the devices outside it count with their expected share.
-    chosen += round((candidates.total - len(candidates.ids)) * percent / 100)
+    chosen = count_selected(rollout, candidates)
     return rollout.model_copy(update={"chosen": chosen, "halts_at": failures_that_halt(chosen)})
 
 
 def version_for(rollout: Rollout, device: str) -> int | None:
     """Return the version that a device should run now; None if there is none yet."""
-    order = rollout.first_order
-    if rollout.state == "ROLLING" and is_chosen(order, rollout.percent, device):
-        return order.version
-    return order.previous
+    order = rollout.ordered
+    return order.version if rollout.state == "ROLLING" and make_selector(rollout)(device) else order.previous
 
 
 def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack | None:

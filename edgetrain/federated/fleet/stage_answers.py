@@ -23,6 +23,7 @@ from edgetrain.common.text.figures import plain
 from edgetrain.contracts import ReportRow
 from edgetrain.contracts.devices import Stages
 from edgetrain.contracts.drift import INPUT_SUBJECTS, RARE, Counts, HistogramDifference, WatchRow
+from edgetrain.contracts.waiting import WaitingCode
 from edgetrain.federated.fleet.histograms import (
     add_counts,
     list_differences,
@@ -31,7 +32,7 @@ from edgetrain.federated.fleet.histograms import (
     select_subjects,
     shorten_name,
 )
-from edgetrain.federated.fleet.rollouts import Candidates
+from edgetrain.federated.fleet.selection import Candidates
 
 #: The share of the input that both versions must have answered, for a difference to halt a stage.
 MIN_PAIRED_SHARE: Final = 0.9
@@ -59,6 +60,8 @@ class Verdict(NamedTuple):
 
     outcome: Literal["pass", "wait", "halt"]
     reason: str = ""
+    #: What it waits for, if it does.
+    code: WaitingCode = "counts"
 
 
 class AnswerPairs(NamedTuple):
@@ -83,7 +86,7 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
         chosen: the ids of the devices that the stage has selected.
     """
     if chosen.isdisjoint({*evidence.new, *evidence.old}):
-        return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)")
+        return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)", "sharing")
     new = _collect_counts(evidence.new, chosen, stages)
     # `changed` has the classes that only one of the two versions has, which are not compared. They are named as in the
     # histograms.
@@ -114,7 +117,9 @@ def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chos
             "wait", f"neither devices nor a test set have {limits.MIN_STAGE_ANSWERS} answers to compare with"
         )
     difference, comparison = differences[0]
-    return Verdict("wait", f"{_describe_difference(difference)} {comparison.words}, but the input differs, too")
+    return Verdict(
+        "wait", f"{_describe_difference(difference)} {comparison.words}, but the input differs, too", "difference"
+    )
 
 
 def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> AnswerPairs:

@@ -1,12 +1,13 @@
 """Read the options of a roll-out in stages, and describe its progress.
 
 A roll-out in *stages* brings a version to a growing percentage of a task's devices. Each stage lasts at least the
-plan's `wait_seconds`, and is then judged. With `needs_counts`, that includes comparing the *counts*, the histograms of
-the answers that devices share.
+plan's `wait_seconds`, and is then judged. That includes comparing the *counts*, the histograms of the answers that
+devices may share. `needs_counts` demands that comparison, or turns it off.
 """
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
+from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.durations import format_duration, parse_duration
@@ -15,18 +16,20 @@ from edgetrain.common.text.values import whole_of
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.errors import UsageError
 
+COUNTS_OPTIONS: Final = {None: "", True: " --with-counts", False: " --without-counts"}
+
 
 def parse_stage_plan(
-    stages: str | Sequence[int] | None, wait: str | timedelta | None = None, *, needs_counts: bool = True
+    stages: str | Sequence[int] | None, wait: str | timedelta | None = None, *, needs_counts: bool | None = None
 ) -> StagePlan | None:
-    """Return the plan for `--stages`, `--wait` and `--without-counts`, or None without any of them.
+    """Return the plan for `--stages`, `--wait` and `--with-counts` or `--without-counts`, or None without any of them.
 
     Raises:
         UsageError: a value is invalid, or the stages are missing.
     """
     if stages is None:
-        if wait is not None or not needs_counts:
-            given = "--without-counts" if wait is None else "--wait"
+        if wait is not None or needs_counts is not None:
+            given = COUNTS_OPTIONS[needs_counts].strip() if wait is None else "--wait"
             raise UsageError(f"{given} is for a roll-out in stages: add --stages 10,50,100")
         return None
     # The command gives text such as `10,50,100`, and Python may give a sequence or a single number. All are parsed as
@@ -50,7 +53,19 @@ def parse_stage_plan(
 def format_stage_options(plan: StagePlan) -> str:
     """Return the command's options that give this plan."""
     options = f"--stages {','.join(map(str, plan.percents))} --wait {format_duration(plan.wait_seconds)}"
-    return options if plan.needs_counts else f"{options} --without-counts"
+    return options + COUNTS_OPTIONS[plan.needs_counts]
+
+
+def describe_evidence(plan: StagePlan, *, is_shared: bool) -> str:
+    """Say what a plan's stages are judged by. `is_shared` is whether any of the task's devices has shared counts."""
+    running = "A stage passes when its devices have installed the version and run it without failure"
+    if plan.needs_counts:
+        return f"{running}, and their answers are like those of the previous version."
+    if not plan.compares_answers:
+        return f"{running}. Their answers are not compared."
+    if is_shared:
+        return f"{running}. It halts if the counts that they share show other answers than the previous version's."
+    return f"{running}. No device has shared counts, so their answers are not compared until one does."
 
 
 def describe_progress(rollout: RolloutDocument) -> str | None:
@@ -75,11 +90,13 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
     share = f"{rollout.percent} %, {counted(rollout.chosen, 'device')}"
     if stages.is_complete:
         return f"{subject} has passed its last stage ({share})."
-    # A stage is widened by a few devices if none of its own gives evidence.
+    # Earlier releases raised a stage's percentage if none of its own devices gave evidence.
     if rollout.percent != (planned := stages.plan.percents[stages.index]):
         share = f"{planned} % widened to {share}"
     # `waits_for` says what the stage still lacks before it can be judged.
     if stages.waits_for:
         return f"{subject} waits{place} ({share}): {stages.waits_for}."
+    if rollout.waiting is not None and rollout.waiting.code != "time":
+        return f"{subject} is{place} ({share}). {rollout.waiting.sentence}"
     end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)
     return f"{subject} is{place} ({share}), which is judged after {end:%Y-%m-%d %H:%M:%S} UTC."

@@ -15,32 +15,34 @@ from datetime import UTC, datetime
 from edgetrain import limits
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.errors import RolloutChanged, TransientError
-from edgetrain.federated.fleet.stage_plans import describe_progress
+from edgetrain.federated.fleet.stage_plans import describe_evidence, describe_progress
 from edgetrain.federated.fleet.stages import is_check_due
 from edgetrain.sdk.cloud import outputs, ticks
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.stage_checks import check_evidence
+from edgetrain.server.state.fleet.task_devices import TaskDevices
 
 
 def check_stages(
     connection: Connection, devices: DeviceStore, task: str, plan: StagePlan, note: Callable[[str], None]
 ) -> None:
-    """Warn if a plan needs counts that no device shares. Raise `NotDeployed` if nothing would advance it."""
+    """Note what a plan's stages are judged by.
+
+    Raises:
+        NotDeployed: nothing would advance them.
+        CountsNotShared: they demand counts that no device shares.
+    """
     flat = outputs.read_outputs(connection)
     outputs.require(flat, ["WatchFleetFunction"], "the function that advances stages is", connection)
-    if not plan.needs_counts:
-        return
-    if devices.rollout(task) is None:  # without a version, no device can have counted anything
-        note(
-            "A stage passes only with counts, which devices send once they answer, if they run with --share-counts. "
-            "--without-counts needs none."
-        )
-        return
-    if not devices.task_devices.summary(task, datetime.now(UTC).timestamp()).sharing_counts:
-        note(
-            f"No device has shared counts of task {task} yet, and no stage passes without them. Start devices with "
-            "--share-counts, or give --without-counts, which does not compare answers."
-        )
+    note_evidence(devices.task_devices, task, plan, note)
+
+
+def note_evidence(devices: TaskDevices, task: str, plan: StagePlan, note: Callable[[str], None]) -> None:
+    """Note what a plan's stages are judged by, or raise `CountsNotShared`."""
+    now = datetime.now(UTC).timestamp()
+    check_evidence(devices, task, plan, now)
+    note(describe_evidence(plan, is_shared=devices.summary(task, now).sharing_counts > 0))
 
 
 def follow_stages(

@@ -1,11 +1,11 @@
-"""Advance or halt the staged roll-outs whose stage is due to be judged.
+"""Advance or halt the staged roll-outs whose stage is due to be judged, and keep the share of small fleets.
 
 WatchFleet calls this each minute. It reads the evidence: the reports of the selected devices, and their counts of
 answers with the new and the previous version. `advance_rollout` decides. Only the roll-out's row changes, so nothing
 has to be signed, and a repeated call is safe.
 
-In each *stage*, a roll-out gives the new version to a larger percentage of a task's devices. The devices are *selected*
-by a hash of their id and the roll-out's *order*, the signed record that names the new and the previous version. A
+In each *stage*, a roll-out gives the new version to a larger percentage of a task's devices. These are the *selected*
+ones. The roll-out's *order* is the signed record that names the new and the previous version. A
 *report* is a device's latest status, and a `WatchRow` has its *counts* with one version: histograms of its inputs and
 answers. A *tick* is one call of WatchFleet.
 
@@ -21,9 +21,9 @@ from edgetrain import limits
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.drift import WatchRow
-from edgetrain.federated.fleet.rollouts import compute_first_percent, is_chosen
+from edgetrain.federated.fleet.selection import compute_place, make_selector
 from edgetrain.federated.fleet.stage_answers import Evidence
-from edgetrain.federated.fleet.stages import advance_rollout, is_check_due
+from edgetrain.federated.fleet.stages import advance_rollout, follow_fleet, follows_fleet, is_check_due
 from edgetrain.server.operations.allowance import Allowance, take_sample
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.signals import read_reference
@@ -50,25 +50,30 @@ def advance_stages(
     `models` is ModelsBucket, and `measures` counts the roll-outs that are halted, as a CloudWatch metric. One task's
     error is raised only after the other tasks have been judged.
     """
-    due = [
-        (staged, staged.stages)
-        for staged in rollouts
-        if staged.stages and staged.is_staged and is_check_due(staged.stages, now)
-    ]
     failures = Failures()
     read = 0
-    for rollout, stages in ALLOWANCE.take_shuffled(due):
-        task = rollout.ordered.task
+    for stored in ALLOWANCE.take_shuffled(one for one in rollouts if follows_fleet(one) or _is_due(one, now)):
+        task = stored.ordered.task
         with failures.collect(task):
-            evidence = _read_evidence(devices, models, rollout, now.timestamp())
-            read += len(evidence.candidates.ids)
-            judged = advance_rollout(rollout, stages, evidence, now)
-            if _store_judgement(devices, rollout, judged) and judged.state == "HALTED":
+            rollout = stored
+            if follows_fleet(rollout):
+                candidates = devices.task_devices.find_candidates(task, now.timestamp(), with_sharing=rollout.is_staged)
+                read += len(candidates.ids)
+                rollout = follow_fleet(rollout, candidates, now)
+            if rollout.stages is not None and _is_due(rollout, now):
+                evidence = _read_evidence(devices, models, rollout, now.timestamp())
+                read += len(evidence.candidates.ids)
+                rollout = advance_rollout(rollout, rollout.stages, evidence, now)
+            if rollout != stored and _store_judgement(devices, stored, rollout) and rollout.state == "HALTED":
                 measures.add("WatchFleetHalted")
         # All tasks' devices are rows of one partition, which delivers only a few samples in a second.
         if read >= limits.SAMPLED_DEVICES:
             break
     failures.raise_first()
+
+
+def _is_due(rollout: Rollout, now: datetime) -> bool:
+    return rollout.stages is not None and rollout.is_staged and is_check_due(rollout.stages, now)
 
 
 def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bool:
@@ -82,18 +87,18 @@ def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bo
 
 def _read_reports(devices: DeviceStore, rollout: Rollout, sample: DeviceSample, now: float) -> list[ReportRow]:
     """Return the reports of a task's sample, and of further selected devices if it has too few of them."""
-    # Devices are selected by the roll-out's first order, so that renewing the order does not change the selection.
-    order = rollout.first_order
+    order = rollout.ordered
+    is_selected = make_selector(rollout)
     record = devices.task_devices
     reports = sample.reports
-    missing = WANTED_DEVICES - sum(is_chosen(order, rollout.percent, row.device) for row in reports)
+    missing = WANTED_DEVICES - sum(is_selected(row.device) for row in reports)
     # An exact count means that the sample has all of the task's devices.
     if sample.count.is_exact or missing <= 0:
         return reports
     # The devices of the sample are skipped. `read_reporters` yields the ids of those that have reported on the task.
     known = {*sample.candidates.ids}
     searched = islice(record.read_reporters(order.task), SEARCHED_IDS)
-    chosen = (device for device in searched if device not in known and is_chosen(order, rollout.percent, device))
+    chosen = (device for device in searched if device not in known and is_selected(device))
     return reports + [one.report for one in record.find(order.task, islice(chosen, missing), now) if one.report]
 
 
@@ -108,22 +113,22 @@ def _read_evidence(devices: DeviceStore, models: ObjectStore, rollout: Rollout, 
     sample = devices.task_devices.sample(order.task, now)
     reports = _read_reports(devices, rollout, sample, now)
     latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)
-    # For each device, the smallest percentage at which the roll-out selects it.
-    first_percents = {row.device: compute_first_percent(order, row.device) for row in latest_first}
     # `chosen` keeps the order of `latest_first`. The order matters, because `take_sample` takes the first rows.
-    chosen = [device for device, place in first_percents.items() if place <= rollout.percent]
-    others = sorted(first_percents.keys() - chosen, key=first_percents.__getitem__)
+    chosen = [*filter(make_selector(rollout), (row.device for row in latest_first))]
+    others = sorted({row.device for row in reports} - {*chosen}, key=lambda device: compute_place(order, device))
 
     def read_sample(version: int | None, sources: list[str]) -> dict[str, WatchRow]:
         if version is None:
             return {}
         return take_sample(monitoring.find_watches(order.task, version, sources), SAMPLE_SHARE)
 
+    new = read_sample(order.version, chosen)
+    old = read_sample(order.previous, chosen) | read_sample(order.previous, others)
     return Evidence(
-        candidates=sample.candidates,
+        candidates=sample.candidates._replace(sharing=frozenset({*new, *old})),
         reports=reports,
-        new=read_sample(order.version, chosen),
-        old=read_sample(order.previous, chosen) | read_sample(order.previous, others),
+        new=new,
+        old=old,
         # The counts on the previous version's test set. A first roll-out has no previous version, and uses the new
         # one's.
         reference=read_reference(models, order.task, order.previous or order.version),

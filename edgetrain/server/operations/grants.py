@@ -18,7 +18,7 @@ from typing import Final
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
 
 #: Partitions whose rows WatchFleet reads and replaces: each version's counts and its judgements of drift, each task's
 #: roll-out, and the list of what an operator should look at.
@@ -59,7 +59,7 @@ RUN_RECORDS: Final = (patterns.RUN, patterns.EVALUATED, patterns.REPORTED)
 NEEDS: Final = {
     "WatchFleet": Access(state_table=WATCHING),
     "RunSchedules": Access(
-        state_table=(*SCHEDULING, *READS_TASK_DEVICES),
+        state_table=(*SCHEDULING, *READS_TASK_DEVICES, READS_SHARING),
         runs=Objects(reads=(*RUN_RECORDS, patterns.QUALITY)),
         models=Objects(writes=(patterns.COMPARISONS, patterns.YARDSTICKS)),
     ),

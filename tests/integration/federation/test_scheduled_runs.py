@@ -40,7 +40,11 @@ def test_corrected_labels_replace_the_version_that_devices_run(cloud, tmp_path, 
         assert "returns the API to version 1" in deployment.models.rollback(task).still_served
         with pytest.raises(UsageError, match="paused, because version 2 was rolled back"):
             deployment.schedules.run(task)
-        deployment.schedules.set(task, every="7d", monthly_dollars=attempt.dollars, rounds=2)
+        with pytest.raises(UsageError, match="one attempt is estimated at"):
+            deployment.schedules.set(task, every="7d", monthly_dollars=1e-6, rounds=2)
+        row = deployment.schedules.set(task, every="7d", monthly_dollars=1, rounds=2).schedule
+        spent = {"monthly_dollars": attempt.dollars}
+        cloud.federation.devices.schedules.change(task, row.name, lambda stored: stored.model_copy(update=spent))
         assert deployment.schedules.run(task).outcome == "budget_spent"
         assert find_live(cloud.federation.models, task).version == 1
         assert task in {one.task for one in deployment.devices.list().attention if one.kind == "schedule"}

@@ -19,6 +19,7 @@ ROLL_OUT = ("models", "rollout", "objects", "2")
         ("--stages 10,50 --percent 100", "exclude each other"),
         ("--wait 1d", "--wait is for"),
         ("--without-counts", "--without-counts is for"),
+        ("--with-counts", "--with-counts is for"),
         ("--follow", "--follow is for"),
         ("--stages 10,100", "the function that advances stages"),
     ],
@@ -29,10 +30,12 @@ def test_what_cannot_take_effect_is_refused(edgetrain_, cloud, options, words):
     assert cloud.devices.rollouts() == []
 
 
-def test_a_first_roll_out_does_not_miss_counts_that_cannot_exist_yet(edgetrain_, cloud, monkeypatch):
+def test_stages_demand_counts_only_on_request(edgetrain_, cloud, monkeypatch):
     monkeypatch.setattr(outputs, "read_outputs", lambda _: {"WatchFleetFunction": "f"})
     cloud.publish(2)
-    assert "send once they answer" in edgetrain_(*ROLL_OUT, "--stages", "10,100").stderr
+    assert "--share-counts" in edgetrain_(*ROLL_OUT, "--stages", "10,100", "--with-counts").sentence
+    assert cloud.devices.rollouts() == []
+    assert "run it without failure" in edgetrain_(*ROLL_OUT, "--stages", "10,100").stderr
 
 
 def test_stages_are_shown_and_followed(edgetrain_, cloud, monkeypatch):
@@ -41,7 +44,7 @@ def test_stages_are_shown_and_followed(edgetrain_, cloud, monkeypatch):
     cloud.publish(2)
     words = (*ROLL_OUT, "--stages", "10,100", "--wait", "2h")
     begun = edgetrain_(*words)
-    assert "is at stage 1 of 2 (10 %, 0 devices)" in begun.stdout
+    assert "is at stage 1 of 2 (10 %, 0 devices). It waits for devices" in begun.stdout
     assert "No device has shared counts" in begun.stderr
     assert "version 1" in begun.stderr
     assert "version 1" not in edgetrain_(*words).stderr, "joining a roll-out compares nothing"

@@ -1,4 +1,4 @@
-"""Estimate what attempts cost, and say when a schedule's budgets have no room for one.
+"""Price training jobs, and say when a schedule's budgets have no room for one.
 
 A *schedule* retrains a task at set times, and each of these trainings is an *attempt*: a federated run, or a SageMaker
 job. A schedule may have two budgets: dollars for each month, and a total epsilon of differential privacy. Its
@@ -9,58 +9,15 @@ from math import inf
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.contracts import RunInput
 from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.errors import InvalidRunInput
-from edgetrain.server.history.facts import CountedRound
 from edgetrain.server.reports import prices
-from edgetrain.server.reports.costs import dollars_of_round, lines_of
 from edgetrain.server.reports.numbers import dollars
 
 #: A tolerance for floating-point sums, so that three attempts of epsilon 0.1 fit into 0.3.
 ROUNDING: Final = 1e-9
 #: The budget must pay for at least this much of a training job: a minute of training, and the time to finish.
 MIN_JOB_SECONDS: Final = 60 + limits.TRAINING_FINISH_SECONDS
-
-
-def estimate_round(run: RunInput, model_bytes: int = 0) -> float:
-    """Return the dollars of a round with as many updates as the run allows, for a model of `model_bytes`.
-
-    No durations are known yet. It assumes one second for each client that a Lambda function trains (`run.functions` of
-    them), one for the aggregation, and one for the evaluation.
-    """
-    clients = run.most_updates
-    counted = CountedRound(
-        clients=clients,
-        accepted=clients,
-        # This is a division that rounds up.
-        tiles=-(-clients // run.updates_per_tile),
-        # The estimate leaves out any stored state of the strategy.
-        state_arrays=0,
-        client_seconds=run.functions,
-        update_bytes=None,
-        started_at=0,
-        sealed_at=0,
-        closed_at=1,
-        evaluated_at=2,
-        # Each device is assumed to send its test results, too.
-        tallies=run.devices,
-    )
-    return dollars_of_round(counted, run, model_bytes)
-
-
-def estimate_overhead(run: RunInput) -> float:
-    """Return the dollars of a run's beginning and end: the lines of its bill if it has no rounds."""
-    return sum(line.dollars for line in lines_of([], run, 0))
-
-
-def estimate_evaluation(run: RunInput) -> float:
-    """Return the dollars of a run without rounds, which only measures a version. It is counted like a single round.
-
-    Unless the run sets `clients_per_round` itself, one client is assumed for the work in the cloud.
-    """
-    run = run.fitted_to(1)
-    return estimate_overhead(run) + estimate_round(run)
 
 
 def price_job(instance_type: str, seconds: float) -> float:

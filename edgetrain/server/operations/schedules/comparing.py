@@ -29,10 +29,10 @@ from edgetrain.models.inference.versions import explain_unusable
 from edgetrain.server.comparison.decision import Decision, add_promotion_command
 from edgetrain.server.comparison.judging import judge_pair, read_pair_record
 from edgetrain.server.comparison.measuring import Evaluation, Results, VersionPair, measure_pair, read_result
-from edgetrain.server.operations.schedules.budgets import estimate_evaluation
 from edgetrain.server.operations.schedules.evidence import read_terms
 from edgetrain.server.operations.schedules.services import RetrainingStores, drive_execution, explain_failure
 from edgetrain.server.operations.schedules.training import advise_rollout, end_failed
+from edgetrain.server.reports.run_budgets import estimate_evaluation
 from edgetrain.server.state.current_task import find_index
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_history import read_run_record

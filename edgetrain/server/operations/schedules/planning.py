@@ -23,6 +23,7 @@ from edgetrain.contracts import DataIndex, ProgramPointer, TrainingInput
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.services import RetrainingStores
+from edgetrain.server.reports.run_budgets import estimate_evaluation, estimate_fixed_part, estimate_round
 from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.live_version import choose_base, find_live_version, read_manifest
@@ -33,7 +34,6 @@ from edgetrain.server.validation.places import (
     choose_place,
     explain_incomparable,
     explain_unmeasurable,
-    make_evaluation_input,
 )
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.storage.base import find_record
@@ -154,11 +154,8 @@ def _plan_run(stores: RetrainingStores, entry: ScheduleEntry, attempt: Attempt, 
     defaults, _ = choose_defaults(run, spec, index, None, has_site_budgets=False)
     run = run.fitted_to(len(index.clients), defaults)
     round_dollars = next((one.round_dollars for one in alike if one.round_dollars), None)
-    round_dollars = round_dollars or budgets.estimate_round(run, spec.model_bytes)
-    fixed_dollars = budgets.estimate_overhead(run)
-    if place is not None:
-        # The comparison measures the new version and the live one. Any version's number will do for the price.
-        fixed_dollars += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
+    round_dollars = round_dollars or estimate_round(run, spec.model_bytes)
+    fixed_dollars = estimate_fixed_part(run, place)
     epsilon = get_epsilon(run)
     # A private run needs the money for all its rounds, because ending early would waste its epsilon.
     needed = fixed_dollars + round_dollars * (run.rounds if epsilon else 1)
@@ -194,7 +191,7 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
         return attempt.end("needs_person", f"{why}: measure it on a public test set")
     if not run.devices and (why := explain_known_tests(index, manifest, stores.models.get)) is not None:
         return attempt.end("needs_person", f"{why}: import new examples, or promote a version that has started anew")
-    needed = budgets.estimate_evaluation(run)
+    needed = estimate_evaluation(run)
     if (why := budgets.explain_spent_budget(entry, needed)) is not None:
         return attempt.end("budget_spent", why)
     return attempt.replace(input=given, phase="comparing", version=version, dollars=needed)

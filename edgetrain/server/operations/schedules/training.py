@@ -28,6 +28,7 @@ from edgetrain.server.operations.schedules.services import (
     explain_failure,
 )
 from edgetrain.server.reports import prices
+from edgetrain.server.reports.run_budgets import estimate_overhead
 from edgetrain.server.state.run_history import find_row, read_run_record
 from edgetrain.server.state.schedules import get_epsilon
 from edgetrain.storage.base import find_record, read_record
@@ -87,7 +88,7 @@ def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, executi
     is_refused = not done and execution.error in (PrivacyBudgetSpent.__name__, SpendingUnconfirmed.__name__)
     rounds = done if execution.status == "SUCCEEDED" or is_refused else done + 1
     attempt = attempt.replace(
-        dollars=budgets.estimate_overhead(run) + rounds * round_dollars,
+        dollars=estimate_overhead(run) + rounds * round_dollars,
         round_dollars=round_dollars,
         epsilon=0 if is_refused else get_epsilon(run),
     )

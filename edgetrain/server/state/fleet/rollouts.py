@@ -24,10 +24,11 @@ from typing import Any
 from edgetrain import keys, limits
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
-from edgetrain.contracts.devices import RolloutDocument, StagePlan, Stages
+from edgetrain.contracts.devices import RolloutDocument, Selection, StagePlan, Stages
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
-from edgetrain.federated.fleet.rollouts import Candidates, compute_first_percent, set_percent
+from edgetrain.federated.fleet.rollouts import set_percent
+from edgetrain.federated.fleet.selection import Candidates, get_selection
 from edgetrain.federated.privacy.audience import describe_device_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind
@@ -79,9 +80,9 @@ class Rollouts:
     def has_begun(self, manifest: Manifest, plan: StagePlan | None) -> bool:
         """Return whether a version is already rolled out by this plan, so that repeating it replaces nothing."""
         current = self.devices.rollout(manifest.task)
-        if current is None or current.stages is None or current.state != "ROLLING":
+        if current is None or current.stages is None or current.state != "ROLLING" or plan is None:
             return False
-        return (current.ordered.version, current.stages.plan) == (manifest.version, plan)
+        return current.ordered.version == manifest.version and current.stages.plan.has_stages_of(plan)
 
     def compare_published(self, manifest: Manifest, plan: StagePlan | None) -> Comparison | None:
         """Return how a version's published metrics compare with those of the version that it would replace, if any."""
@@ -95,7 +96,6 @@ class Rollouts:
         comparison: Comparison | None = None,
         *,
         plan: StagePlan | None = None,
-        at_least_one: bool = False,
     ) -> RolloutDocument:
         """Roll a version out to some or all devices. The others run the previous version.
 
@@ -107,7 +107,6 @@ class Rollouts:
             comparison: how it compares with the version that it replaces. By default their published metrics are
                 compared.
             plan: stages that take the place of `percent`. The same version with the same plan keeps its progress.
-            at_least_one: whether to raise a `percent` that would select no device.
 
         Raises:
             ModelNotFound: the version cannot be run.
@@ -131,7 +130,7 @@ class Rollouts:
         spec = None if key is None or is_detector(manifest) else read_record(self.models, key, TaskSpec)
         detector_key = next((entry.key for entry in manifest.files if entry.name == keys.DETECTOR_FILE), None)
         detector = None if detector_key is None else read_record(self.models, detector_key, DetectorSpec)
-        candidates = self._find_candidates(manifest.task)
+        candidates = self._find_candidates(manifest.task, percent if plan is None else plan.percents[0], plan)
 
         def changed(current: Rollout | None) -> Rollout:
             # This function runs again if another writer has changed the row meanwhile.
@@ -141,13 +140,13 @@ class Rollouts:
                 # devices have seen.
                 first = current.first_order
                 rollout = self._sign_order(current, first.task, first.version, first.previous, first=first)
+                rollout = rollout.model_copy(update={"percent": current.percent, "selection": get_selection(current)})
             else:
                 rollout = self._sign_order(
                     current, manifest.task, manifest.version, _find_fallback(current, manifest.version)
                 )
             if plan is None:
-                least = _find_least_percent(rollout, candidates) if at_least_one else 0
-                rollout = set_percent(rollout, max(percent, least), candidates, self.now())
+                rollout = set_percent(rollout, percent, candidates, self.now())
             else:
                 rollout = self._add_stages(rollout, current, plan, comparison, candidates)
             return _mark_needs(rollout, current, manifest, spec, detector=detector)
@@ -217,14 +216,16 @@ class Rollouts:
                 else:
                     say(f"signed version {version} of task {task} for devices, without the names of its sites")
 
-    def _find_candidates(self, task: str) -> Candidates:
-        """Return the devices among which a roll-out chooses.
+    def _find_candidates(self, task: str, percent: int = 100, plan: StagePlan | None = None) -> Candidates:
+        """Return the task's devices, among which a roll-out chooses.
 
-        These are the task's devices. If it has none yet, they are the devices that have enrolled but not started.
+        If it has none yet, a roll-out to all counts those that have enrolled but not started. One to a share selects
+        none of them, because they may go to other tasks. WatchFleet selects from those that come.
         """
         record = self.devices.task_devices
-        candidates = record.find_candidates(task, self.now().timestamp())
-        return candidates if candidates.total else record.find_newcomers()
+        with_sharing = plan is not None and plan.compares_answers
+        candidates = record.find_candidates(task, self.now().timestamp(), with_sharing=with_sharing)
+        return candidates if candidates.total or percent < 100 else record.find_newcomers()
 
     def _sign_order(
         self,
@@ -255,8 +256,9 @@ class Rollouts:
             first_sequence=None if first is None else first.sequence,
             # The number that operators see rises by one, except when an order is only renewed.
             ordinal=1 if current is None else current.number + (first is None),
-            # This and the next two fields are placeholders, which `set_percent` replaces.
-            percent=100,
+            # This and the next three fields are placeholders, which `set_percent` replaces.
+            percent=1,
+            selection=Selection(),
             chosen=0,
             halts_at=1,
             changed_at=order.ordered_at,
@@ -270,20 +272,19 @@ class Rollouts:
         comparison: Comparison | None,
         candidates: Candidates,
     ) -> Rollout:
-        """Return a roll-out at the first stage of a plan, or at the stage that the same plan has already reached.
-
-        The first stage is widened, within the plan's last percentage, until it selects at least one device.
-        """
-        if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
+        """Return a roll-out at the first stage of a plan, or at the one that the same stages have already reached."""
+        if current and current.number == rollout.number and current.stages and current.stages.plan.has_stages_of(plan):
             stages = current.stages
+            if stages.plan != plan:
+                stages = stages.model_copy(update={"plan": plan, "waits_for": None, "waits_code": None})
             percent = current.percent
         else:
             # The stages record which classes the new version adds or removes.
             change = None if comparison is None else comparison.interface_change
             classes = () if change is None else change.added_classes + change.removed_classes
             stages = Stages(plan=plan, index=0, began_at=rollout.changed_at, changed_classes=classes or None)
-            percent = min(max(plan.percents[0], _find_least_percent(rollout, candidates)), plan.percents[-1])
-        return set_percent(rollout, percent, candidates, self.now()).model_copy(update={"stages": stages})
+            percent = plan.percents[0]
+        return set_percent(rollout.model_copy(update={"stages": stages}), percent, candidates, self.now())
 
     def _is_intact(self, entry: FileEntry) -> bool:
         try:
@@ -371,11 +372,6 @@ def _mark_needs(
         "shaped_models": shaped & ordered,
     }
     return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
-
-
-def _find_least_percent(rollout: Rollout, candidates: Candidates) -> int:
-    """Return the smallest percentage at which a roll-out selects one of these devices; 1 if there are none."""
-    return min((compute_first_percent(rollout.first_order, device) for device in candidates.ids), default=1)
 
 
 def _find_fallback(current: Rollout | None, version: int) -> int | None:

@@ -15,7 +15,7 @@ task. *Work* is taking part in a round. A *roll-out* brings a new version to a t
 
 import zlib
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -25,10 +25,11 @@ from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, Identifier, ReportRow, Rollout
 from edgetrain.contracts.base import optional
-from edgetrain.contracts.devices import DeviceState
+from edgetrain.contracts.devices import DeviceHealth, DeviceState
 from edgetrain.contracts.fleet_summary import DeviceGroup, FleetSummary, VersionDevices
 from edgetrain.federated.fleet.health import assess_health
-from edgetrain.federated.fleet.rollouts import Candidates
+from edgetrain.federated.fleet.selection import Candidates
+from edgetrain.federated.fleet.stages import can_take_version
 from edgetrain.server.state.changes import new_position
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
@@ -71,6 +72,8 @@ class _StoredSample(Contract):
 
     summary: FleetSummary
     ids: tuple[str, ...]
+    #: The first few of those that share counts.
+    sharing: tuple[str, ...] = ()
     sampled_at: float
 
 
@@ -153,7 +156,10 @@ class DeviceSample:
     @property
     def candidates(self) -> Candidates:
         """Return them as the devices that a roll-out can select."""
-        return Candidates([one.row.device for one in self.devices], self.count.total)
+        ids = [one.row.device for one in self.devices]
+        since = max(map(_read_time, self.reports), default=0) - limits.DEVICE_AWAY_SECONDS
+        able = {row.device for row in self.reports if can_take_version(row) and _read_time(row) >= since}
+        return Candidates(ids, self.count.total, idle=frozenset(ids) - able)
 
     @property
     def reports(self) -> list[ReportRow]:
@@ -175,7 +181,10 @@ class TaskDevices:
         Until WatchFleet has stored one, it is estimated from a small sample. The caller needs `READS_FLEET_SUMMARY`.
         """
         pages, stored = self._look_up(task, now)
-        return stored.summary if stored else self._summarize(task, self._read_sample(task, pages, now), now)
+        if stored is not None:
+            return stored.summary
+        sample = self._read_sample(task, pages, now)
+        return _summarize(sample, *self._assess(task, sample, now), now)
 
     def count(self, task: str, now: float) -> DeviceCount:
         """Return the main numbers of `summary`, with fewer reads and grants."""
@@ -185,16 +194,22 @@ class TaskDevices:
         summary = stored.summary
         return DeviceCount(summary.total, summary.training, summary.may_train, summary.is_exact)
 
-    def find_candidates(self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES) -> Candidates:
+    def find_candidates(
+        self, task: str, now: float, *, size: int = limits.SAMPLED_DEVICES, with_sharing: bool = False
+    ) -> Candidates:
         """Return the devices that a roll-out can select. Of a large fleet, no device's own rows are read.
 
         Until WatchFleet has stored its sample, they are the first `size` ids, of which a few may have left the task.
+        Finding those that share counts needs `READS_FLEET_SUMMARY`.
         """
         pages, stored = self._look_up(task, now)
         if stored is not None:
-            return Candidates(stored.ids, stored.summary.total)
+            return Candidates(stored.ids, stored.summary.total, sharing=frozenset(stored.sharing))
         if _is_whole(pages):
-            return self._read_sample(task, pages, now).candidates
+            sample = self._read_sample(task, pages, now)
+            return sample.candidates._replace(
+                sharing=self._assess(task, sample, now)[1] if with_sharing else frozenset()
+            )
         if size > limits.SMALL_FLEET_DEVICES:
             pages = self._read_ids(task, size, None)
         ids = {device for page in pages for device in page.ids}
@@ -206,7 +221,13 @@ class TaskDevices:
         if _is_whole(pages) or (stored and now < stored.sampled_at + len(stored.ids) * SUMMARY_SECONDS_PER_DEVICE):
             return 0
         sample = self.sample(task, now)
-        row = _StoredSample(summary=self._summarize(task, sample, now), ids=(*sample.candidates.ids,), sampled_at=now)
+        health, sharing = self._assess(task, sample, now)
+        row = _StoredSample(
+            summary=_summarize(sample, health, sharing, now),
+            ids=(*sample.candidates.ids,),
+            sharing=(*sorted(sharing - sample.candidates.idle)[: limits.SMALL_FLEET_DEVICES],),
+            sampled_at=now,
+        )
         self._rows.put(*row_keys.dynamo_fleet_summary(task), row, expires_at=now + SUMMARY_VALID_SECONDS)
         return max(len(page.ids) for page in sample.pages)
 
@@ -334,7 +355,8 @@ class TaskDevices:
     def _read_sample(self, task: str, pages: Sequence[_Ids], now: float) -> DeviceSample:
         return DeviceSample(tuple(self.find(task, {device for page in pages for device in page.ids}, now)), pages)
 
-    def _summarize(self, task: str, sample: DeviceSample, now: float) -> FleetSummary:
+    def _assess(self, task: str, sample: DeviceSample, now: float) -> tuple[dict[str, DeviceHealth], frozenset[str]]:
+        """Return the health of the devices that have reported, by id, and the ids of those that share counts."""
         reports = sample.reports
         rollout = self._rows.get(row_keys.DYNAMO_ROLLOUTS, task, Rollout) if reports else None
         monitoring = MonitoringStore(self._rows)
@@ -346,32 +368,7 @@ class TaskDevices:
             left = rollout.rejected_version or rollout.ordered.previous
             changed = (row.device for row in reports if row.device not in sharing and row.report.version != left)
             sharing |= monitoring.find_sharing(task, left, changed) if left else set()
-
-        def group(is_member: Callable[[TaskDevice], bool]) -> DeviceGroup:
-            names = sorted(one.row.name for one in sample.devices if is_member(one))
-            return DeviceGroup(count=sample.estimate(is_member), names=tuple(names[:NAMED_DEVICES]))
-
-        def count_running(version: int | None) -> VersionDevices:
-            running = sample.estimate(lambda one: one.report is not None and one.report.report.version == version)
-            return VersionDevices(version=version, devices=running)
-
-        count = sample.count
-        examples = [one.check_in.availability.examples for one in sample.devices if one.check_in and one.may_train]
-        versions = sorted({row.report.version for row in reports}, key=lambda version: -(version or 0))
-        return FleetSummary(
-            total=count.total,
-            training=count.training,
-            may_train=count.may_train,
-            suspended=sample.estimate(lambda one: one.is_suspended),
-            versions=tuple(map(count_running, versions)),
-            unhealthy=group(lambda one: one.report is not None and health[one.row.device].health == "unhealthy"),
-            silent=group(lambda one: one.report is not None and health[one.row.device].health == "silent"),
-            absent=group(lambda one: one.is_absent),
-            examples=sum(examples) * count.may_train // max(len(examples), 1),
-            sharing_counts=sample.estimate(lambda one: one.row.device in sharing),
-            is_exact=count.is_exact,
-            made_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds"),
-        )
+        return health, frozenset(sharing)
 
     def _read_progress(self) -> _Progress:
         return self._rows.get(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress) or _Progress()
@@ -410,6 +407,36 @@ class TaskDevices:
         # The page may end among the last device's reports, so its report on this task is read separately.
         cut = self._rows.get_many([(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(rows[-1].device, task))], ReportRow)
         return _Ids(frozenset(ids | {row.device for row in cut}), rows[-1].device)
+
+
+def _summarize(
+    sample: DeviceSample, health: Mapping[str, DeviceHealth], sharing: frozenset[str], now: float
+) -> FleetSummary:
+    def group(is_member: Callable[[TaskDevice], bool]) -> DeviceGroup:
+        names = sorted(one.row.name for one in sample.devices if is_member(one))
+        return DeviceGroup(count=sample.estimate(is_member), names=tuple(names[:NAMED_DEVICES]))
+
+    def count_running(version: int | None) -> VersionDevices:
+        running = sample.estimate(lambda one: one.report is not None and one.report.report.version == version)
+        return VersionDevices(version=version, devices=running)
+
+    count = sample.count
+    examples = [one.check_in.availability.examples for one in sample.devices if one.check_in and one.may_train]
+    versions = sorted({row.report.version for row in sample.reports}, key=lambda version: -(version or 0))
+    return FleetSummary(
+        total=count.total,
+        training=count.training,
+        may_train=count.may_train,
+        suspended=sample.estimate(lambda one: one.is_suspended),
+        versions=tuple(map(count_running, versions)),
+        unhealthy=group(lambda one: one.report is not None and health[one.row.device].health == "unhealthy"),
+        silent=group(lambda one: one.report is not None and health[one.row.device].health == "silent"),
+        absent=group(lambda one: one.is_absent),
+        examples=sum(examples) * count.may_train // max(len(examples), 1),
+        sharing_counts=sample.estimate(lambda one: one.row.device in sharing),
+        is_exact=count.is_exact,
+        made_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds"),
+    )
 
 
 def _is_whole(pages: Sequence[_Ids]) -> bool:

@@ -8,7 +8,7 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import DeviceReport, Rollout, RolloutOrder, Signed, VersionFailure
 from edgetrain.errors import UsageError
 from edgetrain.federated.fleet.codes import is_publisher, new_code, secret_of
-from edgetrain.federated.fleet.rollouts import failures_that_halt, is_chosen, stands_still, version_for
+from edgetrain.federated.fleet.rollouts import failures_that_halt, stands_still, version_for
 
 FLEET = [f"device{number}" for number in range(5_000)]
 
@@ -18,7 +18,10 @@ def order(sequence: int = 1, previous: int | None = 1) -> RolloutOrder:
 
 
 def chosen(percent: int, sequence: int = 1) -> set[str]:
-    return {device for device in FLEET if is_chosen(order(sequence), percent, device)}
+    """Return the devices of a roll-out that has only a percentage, as earlier releases have stored it."""
+    signed = Signed(body=order(sequence).model_dump_json(), signature="AA==")
+    rollout = Rollout(order=signed, percent=percent, chosen=1, halts_at=1, changed_at="now")
+    return {device for device in FLEET if version_for(rollout, device) == 2}
 
 
 def test_the_wanted_share_is_chosen_and_stays():
@@ -82,7 +85,7 @@ def test_a_stalled_roll_out(days, percent, state, runs, failed, stalled):
     signed = Signed(body=order().model_dump_json(), signature="AA==")
     changed_at = (NOW - timedelta(days=days)).isoformat(timespec="seconds")
     rollout = Rollout(order=signed, percent=percent, state=state, chosen=1, halts_at=1, changed_at=changed_at)
-    (other, *_) = (device for device in FLEET if not is_chosen(order(), 1, device))
+    other = min({*FLEET} - chosen(1))
     failure = VersionFailure(version=2, sequence=1, reason="it finds nothing") if failed else None
     report = DeviceReport(
         task="objects", version=runs, failure=failure, pictures=0, errors=0, queued=0, dropped=0, software="1"

@@ -12,7 +12,8 @@ from edgetrain.contracts.drift import Counts, Drift, Histogram, Reference, Watch
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, rename_subject
-from edgetrain.federated.fleet.rollouts import compute_first_percent, stands_still, version_for
+from edgetrain.federated.fleet.rollouts import stands_still, version_for
+from edgetrain.federated.fleet.selection import compute_place
 from edgetrain.federated.fleet.stage_plans import format_stage_options, parse_stage_plan
 from edgetrain.server.operations.advance_stages import advance_stages
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
@@ -44,7 +45,7 @@ class Fleet:
             self.report(name)
         self.manifest = cloud.publish(2)
         cloud.rollouts.roll_out(self.manifest, 100, comparison, plan=self.plan)
-        self.names.sort(key=lambda name: compute_first_percent(self.row.first_order, name))
+        self.names.sort(key=lambda name: compute_place(self.row.first_order, name))
 
     @property
     def row(self):
@@ -189,12 +190,35 @@ def test_each_stage_needs_its_own_counts_and_an_outage_does_not_halt_it():
     assert fleet.tick(3600).percent == 100
 
 
-def test_without_counts_the_version_still_has_to_answer():
-    fleet = Fleet(needs_counts=False)
-    fleet.answer(None, None)
-    assert "reported 0 of" in fleet.tick().stages.waits_for
-    fleet.answer(None, None, answered=200)
+@pytest.mark.parametrize("needs_counts", [None, False])
+def test_unless_counts_are_demanded_it_is_enough_to_run_the_version(needs_counts):
+    fleet = Fleet(needs_counts=needs_counts)
+    assert fleet.tick().waiting.sentence == "It waits: 0 of its 2 devices reported running it in this stage."
+    fleet.answer(None, None, answered=0)
     assert fleet.tick().percent == 60
+
+
+@pytest.mark.parametrize(("needs_counts", "state"), [(None, "HALTED"), (False, "ROLLING")])
+def test_shared_counts_are_compared_by_default(needs_counts, state):
+    fleet = Fleet(needs_counts=needs_counts)
+    fleet.answer(CONSTANT)
+    assert fleet.tick().state == state
+
+
+def test_by_default_a_stage_waits_for_more_counts_and_then_does_without():
+    fleet = Fleet(needs_counts=None)
+    fleet.answer(count(ok=10))
+    for _ in range(3):
+        assert (fleet.tick().waiting.code, fleet.row.waiting.needs_person) == ("counts", False)
+    assert (fleet.tick(3600).state, fleet.row.percent) == ("ROLLING", 60)
+
+
+def test_a_stored_demand_for_counts_needs_a_person_who_can_drop_it_and_keep_the_progress():
+    fleet = Fleet()
+    fleet.answer(None, None)
+    assert (fleet.tick().waiting.code, fleet.row.waiting.needs_person) == ("sharing", True)
+    fleet.cloud.rollouts.roll_out(fleet.manifest, 100, plan=parse_stage_plan("20,60,100"))
+    assert fleet.tick(3600).percent == 60
 
 
 @pytest.mark.parametrize(
@@ -210,14 +234,15 @@ def test_refusals_halt_if_they_come_from_the_version(cause, versions, state):
     assert fleet.tick().state == state
 
 
-def test_a_stage_is_widened_only_by_a_few_devices_and_within_its_plan():
-    assert Fleet(2, "1").row.percent == 1
+def test_a_stage_without_evidence_gets_one_device_that_has_some_but_never_the_last():
     fleet = Fleet(8, "1,100")
     fleet.share(fleet.names[-1], 1)
-    assert fleet.tick().chosen == 1
-    fleet.share(fleet.names[2], 1)
     row = fleet.tick()
-    assert (row.chosen, row.stages.index, row.stages.began_at) == (3, 0, fleet.cloud.clock().isoformat())
+    assert fleet.list_chosen() == [fleet.names[0], fleet.names[-1]]
+    assert (row.percent, row.chosen, row.stages.began_at) == (1, 2, fleet.cloud.clock().isoformat())
+    pair = Fleet(2, "1,100")
+    pair.share(pair.names[-1], 1)
+    assert pair.tick().chosen == 1
 
 
 def test_the_same_plan_keeps_its_progress_and_a_percentage_ends_it():

@@ -19,7 +19,7 @@ from edgetrain.common.p256 import PrivateKey, new_key, public_pem
 from edgetrain.contracts import DeviceReport, Enrolment, EnrolmentRow
 from edgetrain.deployment.handlers.route_entry import serve_authoriser
 from edgetrain.federated.fleet.codes import secret_of
-from edgetrain.federated.fleet.rollouts import is_chosen
+from edgetrain.federated.fleet.selection import make_selector
 from edgetrain.federated.fleet.tokens import new_token, read_token
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.server.api.devices.authorise_device import authorise_device
@@ -294,13 +294,13 @@ def model_for(cloud: Deployment, who: tuple[Enrolment, PrivateKey], etag: str = 
 
 
 def test_a_partial_roll_out_reaches_and_counts_only_the_chosen_devices(cloud: Deployment):
-    fleet = [enrolled(cloud, f"device{number}") for number in range(60)]
+    fleet = start_fleet(cloud, 60)
     cloud.roll_out(1)
     cloud.roll_out(2, percent=40)
     rollout = cloud.devices.rollout("objects")
-    chosen = [is_chosen(rollout.ordered, 40, enrolment.device) for enrolment, _ in fleet]
+    chosen = [make_selector(rollout)(enrolment.device) for enrolment, _ in fleet]
     assert [json.loads(model_for(cloud, who).body)["version"] for who in fleet] == [1 + one for one in chosen]
-    assert (rollout.chosen, rollout.halts_at) == (sum(chosen), math.ceil(sum(chosen) / 20))
+    assert (rollout.chosen, rollout.halts_at) == (sum(chosen), math.ceil(sum(chosen) / 20)) == (24, 2)
 
 
 def test_a_device_that_polls_with_its_etag_returns_from_a_halted_version(cloud: Deployment):

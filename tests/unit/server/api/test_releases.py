@@ -6,7 +6,7 @@ from unittest.mock import ANY
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import VersionPromotion
+from edgetrain.contracts import DeviceReport, ReportRow, VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.errors import PromotionFailed, RequestRefused
 from edgetrain.server.api.http import Request
@@ -263,14 +263,22 @@ def test_a_worse_version_is_rolled_out_only_by_force_and_is_listed_beside_the_on
         list_model_versions(catalogue, Request(path={"task": "objects"}, query="beside=9"))
 
 
-def test_a_share_is_raised_to_one_device_only_on_request(console: Console) -> None:
-    console.add_device("porch", "id")
-    console.ask("POST", "/models/objects/rollout", {"version": 1})
+@pytest.mark.parametrize("more", [{}, {"at_least_one": True}, {"at_least_one": False}])
+def test_every_share_has_a_device(console: Console, more: dict[str, bool]) -> None:
+    report = DeviceReport(task="objects", version=None, pictures=0, errors=0, queued=0, dropped=0, software="1")
+    for name in "ab":
+        console.add_device(name, name)
+        at = console.cloud.clock().isoformat()
+        console.cloud.devices.put_report(ReportRow(device=name, report=report, reported_at=at))
+    done = console.ask("POST", "/models/objects/rollout", {"version": 1, "percent": 1, **more}).json
+    assert (done["percent"], done["chosen"], done["waiting"]["code"]) == (1, 1, "extension")
 
-    def roll_out(percent: int, **more: bool) -> tuple[int, int]:
-        done = console.ask("POST", "/models/objects/rollout", {"version": 2, "percent": percent, **more}).json
-        return done["percent"], done["chosen"]
 
-    assert roll_out(1) == (1, 0)
-    least, chosen = roll_out(1, at_least_one=True)
-    assert (chosen, roll_out(least - 1), roll_out(100, at_least_one=True)) == (1, (least - 1, 0), (100, 1))
+def test_stages_that_demand_counts_are_refused_without_any(console: Console) -> None:
+    console.ask("POST", "/schedules/toy", {"every": "1d", "monthly_dollars": 1})
+    plan = {"percents": [50, 100], "wait_seconds": 60}
+    for path, body in (("/models/objects/rollout", {"version": 1}), ("/schedules/toy/stages", {})):
+        refused = console.ask("POST", path, body | {"stages": plan | {"needs_counts": True}})
+        assert (refused.status, refused.error) == (409, "counts_not_shared")
+        assert "--share-counts" in refused.json["error"]["message"]
+        assert console.ask("POST", path, body | {"stages": plan}).json["stages"] is not None

@@ -10,7 +10,7 @@ from edgetrain.contracts import (
     RunShare,
     VersionFailure,
 )
-from edgetrain.federated.fleet.rollouts import is_chosen
+from edgetrain.federated.fleet.selection import make_selector
 from edgetrain.federated.fleet.stage_plans import parse_stage_plan
 from edgetrain.server.operations import advance_stages, health_sweep
 from edgetrain.server.operations.allowance import Allowance
@@ -103,7 +103,7 @@ def measure_reads(size):
     manifest = fleet.publish(2)
     reads["roll-out"] = fleet.count_reads(lambda: fleet.rollouts.roll_out(manifest, 100, plan=plan))
     rollout = fleet.devices.rollout("objects")
-    assert rollout.chosen == pytest.approx(sum(is_chosen(rollout.ordered, 10, device) for device in ids), rel=0.2)
+    assert rollout.chosen == pytest.approx(sum(map(make_selector(rollout), ids)), rel=0.2)
     fleet.now += DAY
     reads["tick"] = fleet.count_reads(lambda: watch_fleet(fleet.devices, fleet.versions, fleet.measures, fleet.clock()))
     assert fleet.devices.rollout("objects").percent == 100

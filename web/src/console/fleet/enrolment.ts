@@ -16,6 +16,8 @@ import { listDeviceCommands } from "./words";
 const SECONDS = 2;
 /** `MAX_DEVICES_PER_CODE` in `edgetrain/limits.py` */
 const MAX_PER_CODE = 1000;
+/** `ENROLMENT_SECONDS` in `edgetrain/limits.py` */
+const CODE_SECONDS = 3600;
 const USUAL_FOLDERS = { examples: "examples", input: "input" } as const;
 
 /** Create a code for the devices of a task. Without a task, the user chooses one. */
@@ -98,7 +100,7 @@ async function showCode(
     const { name } = enrolment;
     const { members, next } = await (uses === null ? devices.page(name, null) : devices.pageOfFleet(name));
     const arrived = members.filter((one) => one.state !== "revoked" && (uses !== null || one.name === name));
-    setText(arrivals, describeArrivals(arrived, uses !== null && next !== null));
+    setText(arrivals, describeArrivals(arrived, enrolment, uses !== null && next !== null));
     return SECONDS;
   };
   void screen.load(() => poll(check, (failure) => setText(arrivals, disconnectedWords(failure)), closed.signal));
@@ -106,13 +108,21 @@ async function showCode(
   closed.abort();
 }
 
-function describeArrivals(arrived: readonly Device[], hasMore: boolean): string {
-  if (arrived.length === 0) {
+/** Say which of a name's devices have enrolled since its code was created. `hasMore` means that these are only some. */
+export function describeArrivals(
+  members: readonly Pick<Device, "name" | "enrolled_at">[],
+  { expires_at: expires }: Pick<EnrolmentDocument, "expires_at">,
+  hasMore: boolean,
+): string {
+  // Both times are the deployment's, so the browser's clock does not matter.
+  const created = Date.parse(expires) - CODE_SECONDS * 1000;
+  const names = members.filter((one) => Date.parse(one.enrolled_at) >= created).map(({ name }) => name);
+  if (hasMore) {
+    const seen = names.length === 0 ? "" : `At least ${counted(names.length, "device")} enrolled. `;
+    return `${seen}This fleet is too large to show each arrival here: see Devices.`;
+  }
+  if (names.length === 0) {
     return "Waiting for the first device. It is shown here when it has enrolled.";
   }
-  if (hasMore) {
-    return `More than ${counted(arrived.length, "device")} have enrolled.`;
-  }
-  const names = arrived.map(({ name }) => name).sort();
-  return `${counted(arrived.length, "device")} enrolled: ${names.join(", ")}.`;
+  return `${counted(names.length, "device")} enrolled: ${names.sort().join(", ")}.`;
 }

@@ -1,4 +1,4 @@
-/** What a share of a task's devices amounts to. Each device is drawn separately, so a small share may reach none. */
+/** What a share of a task's devices amounts to. */
 
 import { counted } from "../../page/words";
 import { plain } from "../numbers";
@@ -13,17 +13,22 @@ export interface FleetSize {
 }
 
 /**
- * Return the share that the dialog proposes: a trial of about one device or more, if the version replaces an older one.
+ * Return the share that the dialog proposes: a trial of one device or more, if the version replaces an older one.
  */
 export function proposePercent(rollout: Rollout | null, version: number, { count }: FleetSize): number {
   if (rollout === null || version <= rollout.version || count === 0) {
     return 100;
   }
-  return Math.max(USUAL_PERCENT, Math.ceil(100 / count));
+  return Math.max(USUAL_PERCENT, Math.round(100 / count));
 }
 
-/** Say how many devices a share reaches. `isRaised` is true if the service raises a share that would reach none. */
-export function describeShare(percent: number, { count, isExact }: FleetSize, isRaised: boolean): string {
+/** Return how many devices a share is (`count_share` in `edgetrain/federated/fleet/selection.py`). */
+export function countShare(percent: number, count: number): number {
+  return percent === 100 || count <= 1 ? count : Math.min(Math.max(Math.round((count * percent) / 100), 1), count - 1);
+}
+
+/** Say how many devices a share reaches. */
+export function describeShare(percent: number, { count, isExact }: FleetSize): string {
   if (count === 0) {
     return "No device runs this task yet, so this reaches none for now.";
   }
@@ -31,15 +36,13 @@ export function describeShare(percent: number, { count, isExact }: FleetSize, is
   if (percent === 100) {
     return `This reaches the whole fleet of ${fleet}.`;
   }
-  const expected = Math.round((count * percent) / 100);
-  const share = isExact
-    ? `${percent}\u00a0% of ${fleet} is ${expected === 0 ? "less than one" : `about ${plain(expected)}`}.`
-    : `The task has ${fleet}.`;
-  const mayMissAll = (1 - percent / 100) ** count > 0.001;
-  if (!mayMissAll) {
-    return share;
+  if (!isExact) {
+    return `The task has ${fleet}.`;
   }
-  return `${share} Devices are drawn by chance, ${isRaised ? "and at least one gets it" : "so this may reach none"}.`;
+  if (count === 1) {
+    return "The task has only one device, which gets the version at any share.";
+  }
+  return `This reaches ${plain(countShare(percent, count))} of ${fleet}.`;
 }
 
 /** Return true if a roll-out to a part of the devices has selected none of them. */

@@ -15,7 +15,15 @@ export function parsePercents(text: string): readonly number[] | null {
   return percents.length > 0 && increase ? percents : null;
 }
 
-export const USUAL_STAGES: StagePlan = { percents: [10, 50, 100], wait_seconds: 86_400, needs_counts: true };
+export const USUAL_STAGES: StagePlan = { percents: [10, 50, 100], wait_seconds: 86_400, needs_counts: null };
+/** An operator who rolls out by hand is there to watch. A stage that needs longer for its evidence waits by itself. */
+const WATCHED_STAGES: StagePlan = { ...USUAL_STAGES, wait_seconds: 3_600 };
+/** The values of `needs_counts`, each with its name in the menu and what it means. */
+const EVIDENCE = [
+  [null, "If devices share counts", "Devices share counts of their answers only if their owners choose to."],
+  [true, "Always", "No stage passes without counts. This needs devices that run with --share-counts."],
+  [false, "Never", "A version that runs but gives other answers is not noticed."],
+] as const;
 const UNITS = [
   ["86400", "days"],
   ["3600", "hours"],
@@ -53,26 +61,33 @@ export function createStageFields(
 ): { readonly part: HTMLElement; readonly read: () => StagePlan | null } {
   const percents = make("input", { type: "text", value: plan.percents.join(", ") });
   const wait = createDurationFields("Shortest time of a stage", "Unit", plan.wait_seconds, MAX_STAGE_DAYS);
-  const needsCounts = make("input", { checked: plan.needs_counts });
+  const evidence = menu(EVIDENCE.map(([value, name]) => [String(value), name] as const));
+  evidence.value = String(plan.needs_counts);
+  const readEvidence = () => EVIDENCE.find(([value]) => String(value) === evidence.value) ?? EVIDENCE[0];
+  const meaning = make("p", { id: "evidence", className: "hint" });
   const part = make(
     "fieldset",
     { className: "fields stages" },
-    field("Percentages", percents, "Of the devices in each stage. The first is raised if it would reach none."),
+    field("Percentages", percents, "Of the devices in each stage. Below 100, at least one and never all."),
     ...wait.parts,
-    tick("Compare the answers with the other version's. This needs devices that share their counts.", needsCounts),
+    field("Compare their answers", evidence),
+    meaning,
   );
   const adapt = () => {
     part.hidden = part.disabled = !isStaged.checked;
+    const passing = "A stage passes when its devices have installed the version and run it without failure.";
+    setText(meaning, `${passing} ${readEvidence()[2]}`);
     const isValid = parsePercents(percents.value) !== null;
     percents.setCustomValidity(isValid ? "" : "Enter increasing whole numbers up to 100, such as 10, 50, 100.");
   };
-  isStaged.addEventListener("input", adapt);
-  percents.addEventListener("input", adapt);
+  for (const control of [isStaged, percents, evidence]) {
+    control.addEventListener("input", adapt);
+  }
   adapt();
   const readPlan = () => ({
     percents: parsePercents(percents.value) ?? [],
     wait_seconds: wait.read(),
-    needs_counts: needsCounts.checked,
+    needs_counts: readEvidence()[0],
   });
   return { part, read: () => (isStaged.checked ? readPlan() : null) };
 }
@@ -85,26 +100,23 @@ export function createExtentFields(
   const isStaged = make("input");
   const share = wholeNumber(percent, 1, 100);
   const single = field("Per cent of the devices", share, "A larger share includes the devices of a smaller one.");
-  const staged = createStageFields(isStaged, USUAL_STAGES);
-  const isRaised = make("input", { checked: fleet.count > 0 });
-  const raising = tick("Raise the share if it would reach no device", isRaised);
+  const staged = createStageFields(isStaged, WATCHED_STAGES);
   const reach = make("p", { id: "reach", role: "status" });
   const adapt = () => {
     single.hidden = share.disabled = isStaged.checked;
     reach.hidden = isStaged.checked || !share.validity.valid;
-    raising.hidden = reach.hidden || share.valueAsNumber === 100 || fleet.count === 0;
-    setText(reach, reach.hidden ? "" : describeShare(share.valueAsNumber, fleet, isRaised.checked));
+    setText(reach, reach.hidden ? "" : describeShare(share.valueAsNumber, fleet));
   };
-  for (const control of [isStaged, share, isRaised]) {
+  for (const control of [isStaged, share]) {
     control.addEventListener("input", adapt);
   }
   adapt();
   const read = () => {
     const stages = staged.read();
-    return stages === null ? { percent: share.valueAsNumber, at_least_one: isRaised.checked } : { stages };
+    return stages === null ? { percent: share.valueAsNumber } : { stages };
   };
   const staging = tick("Advance in stages, while the devices do well", isStaged);
-  return { parts: [staging, single, reach, raising, staged.part], read };
+  return { parts: [staging, single, reach, staged.part], read };
 }
 
 /** Return true if a roll-out may still advance or halt by its stages. */
@@ -117,19 +129,35 @@ export function drawStages(rollout: Rollout | null): Child {
   if (rollout === null || rollout.stages === null || rollout.stages.is_complete) {
     return null;
   }
-  const { plan, index, began_at: began, waits_for: lack } = rollout.stages;
-  const isHalted = rollout.state === "HALTED";
-  const badges = plan.percents.map((percent, at) => {
-    if (at === index) {
-      return isHalted ? badge(`${percent} % halted`, "bad") : badge(`${percent} % now`, "busy");
-    }
-    return at < index ? badge(`${percent} % passed`, "good") : badge(`${percent} %`);
-  });
+  const { plan, index, began_at: began } = rollout.stages;
+  const { waiting } = rollout;
   const progress = `This stage began on ${moment(began)}, and lasts at least ${formatDuration(plan.wait_seconds)}.`;
   return card(
     `Stages of version ${rollout.version}`,
-    make("p", { className: "badges" }, ...badges),
-    make("p", {}, isHalted ? "Its devices leave this version when they next ask." : progress),
-    !isHalted && lack !== null && make("p", { className: "warning" }, keepNumbersWhole(`It waits: ${lack}.`)),
+    make("p", { className: "badges" }, ...labelStages(rollout, plan, index).map(([text, tone]) => badge(text, tone))),
+    make("p", {}, rollout.state === "HALTED" ? "Its devices leave this version when they next ask." : progress),
+    isHeldUp(rollout) && make("p", { className: "warning" }, keepNumbersWhole(waiting?.sentence ?? "")),
   );
+}
+
+/** Return true if a roll-out waits for more than its stage's time. */
+function isHeldUp({ waiting }: Pick<Rollout, "waiting">): boolean {
+  return waiting !== null && waiting.code !== "time";
+}
+
+/** Return each stage's badge. The current one has the roll-out's own percentage, as the tile of the devices has. */
+export function labelStages(
+  rollout: Pick<Rollout, "state" | "percent" | "waiting">,
+  { percents }: Pick<StagePlan, "percents">,
+  index: number,
+): readonly (readonly [text: string, tone?: "good" | "busy" | "bad"])[] {
+  return percents.map((percent, at) => {
+    if (at !== index) {
+      return at < index ? [`${percent} % passed`, "good"] : [`${percent} %`];
+    }
+    if (rollout.state === "HALTED") {
+      return [`${rollout.percent} % halted`, "bad"];
+    }
+    return [`${rollout.percent} % ${isHeldUp(rollout) ? "waiting" : "now"}`, "busy"];
+  });
 }
