@@ -69,7 +69,7 @@ def describe_evidence(plan: StagePlan, *, is_shared: bool) -> str:
 
 
 def describe_progress(rollout: RolloutDocument) -> str | None:
-    """Return why a roll-out has halted, or how far its stages are. None if it has neither halted nor stages."""
+    """Return why a roll-out has halted or waits, or how far its stages are. None if none of these applies."""
     stages = rollout.stages
     subject = f"The roll-out of version {rollout.version} of task {rollout.task}"
     place = "" if stages is None else f" at stage {stages.index + 1} of {len(stages.plan.percents)}"
@@ -84,12 +84,13 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
             f"{subject} has halted{place}{reason}.{back}{served} When the cause is gone, "
             f"run `edgetrain models rollout {rollout.task} {arguments}`."
         )
-    if stages is None:
-        return None
     # `chosen` is the number of the selected devices.
     share = f"{rollout.percent} %, {counted(rollout.chosen, 'device')}"
+    waiting = "" if rollout.waiting is None else f" {rollout.waiting.sentence}"
+    if stages is None:
+        return f"{subject} is partial ({share}).{waiting}" if waiting else None
     if stages.is_complete:
-        return f"{subject} has passed its last stage ({share})."
+        return f"{subject} has passed its last stage ({share}).{waiting}"
     # Earlier releases raised a stage's percentage if none of its own devices gave evidence.
     if rollout.percent != (planned := stages.plan.percents[stages.index]):
         share = f"{planned} % widened to {share}"
@@ -97,6 +98,6 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
     if stages.waits_for:
         return f"{subject} waits{place} ({share}): {stages.waits_for}."
     if rollout.waiting is not None and rollout.waiting.code != "time":
-        return f"{subject} is{place} ({share}). {rollout.waiting.sentence}"
+        return f"{subject} is{place} ({share}).{waiting}"
     end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)
     return f"{subject} is{place} ({share}), which is judged after {end:%Y-%m-%d %H:%M:%S} UTC."

@@ -132,7 +132,7 @@ def _list_active(stages: Stages, evidence: Evidence) -> list[ReportRow]:
         for row in evidence.reports
         if can_take_version(row)
         and (
-            _count_seconds(row.reported_at, began) <= limits.DEVICE_AWAY_SECONDS
+            _count_seconds(row.reported_at, began) <= limits.STAGE_IDLE_SECONDS
             or _count_seconds(row.reported_at, checked) <= limits.DEVICE_SILENT_SECONDS
         )
     ]

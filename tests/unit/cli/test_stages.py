@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.contracts import DeviceRow
 from edgetrain.sdk.cloud import outputs
 from edgetrain.sdk.fleet import stages
 from tests.helpers.cli.devices import cloud
@@ -36,6 +37,12 @@ def test_stages_demand_counts_only_on_request(edgetrain_, cloud, monkeypatch):
     assert "--share-counts" in edgetrain_(*ROLL_OUT, "--stages", "10,100", "--with-counts").sentence
     assert cloud.devices.rollouts() == []
     assert "run it without failure" in edgetrain_(*ROLL_OUT, "--stages", "10,100").stderr
+
+
+def test_a_partial_roll_out_is_listed_as_waiting(edgetrain_, cloud):
+    cloud.devices.add_device(DeviceRow(device="new", name="new", public_key="", enrolled_at=""))
+    cloud.roll_out(2, percent=10)
+    assert "is partial (10 %, 0 devices). It waits for devices" in edgetrain_("devices", "list").stdout
 
 
 def test_stages_are_shown_and_followed(edgetrain_, cloud, monkeypatch):

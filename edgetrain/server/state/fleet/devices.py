@@ -33,6 +33,11 @@ class DeviceStore(Protocol):
         ...
 
     @property
+    def pollers(self) -> Pollers:
+        """Return the sample of the clients that poll the API."""
+        ...
+
+    @property
     def task_devices(self) -> TaskDevices:
         """Return the record of each task's devices."""
         ...

@@ -157,7 +157,7 @@ class DeviceSample:
     def candidates(self) -> Candidates:
         """Return them as the devices that a roll-out can select."""
         ids = [one.row.device for one in self.devices]
-        since = max(map(_read_time, self.reports), default=0) - limits.DEVICE_AWAY_SECONDS
+        since = max(map(_read_time, self.reports), default=0) - limits.STAGE_IDLE_SECONDS
         able = {row.device for row in self.reports if can_take_version(row) and _read_time(row) >= since}
         return Candidates(ids, self.count.total, idle=frozenset(ids) - able)
 
