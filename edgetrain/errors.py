@@ -478,6 +478,10 @@ class NameTaken(UsageError):
     """An enrolled device, or a site that has joined, already has this name."""
 
 
+class CountsNotShared(UsageError):
+    """Stages demand counts of answers, which none of the task's devices has shared."""
+
+
 class RolloutChanged(UsageError):
     """The task has another roll-out than the one that should be rolled back."""
 

@@ -258,7 +258,7 @@ MIN_STAGE_ANSWERS: Final = 200  # of the new version's devices together
 STAGE_RUNNING_SHARE: Final = 0.8  # of the selected devices that are not silent
 #: A stage halts if the share of its devices that refuse their input exceeds that of the other devices by more.
 STAGE_REFUSING_SHARE: Final = 0.1
-MAX_ADDED_STAGE_DEVICES: Final = 3  # by which a stage is widened to reach one that gives evidence
+STAGE_IDLE_SECONDS: Final = 2 * 3_600  # without a report: a stage prefers other devices
 STAGE_CHECKS: Final = 24  # a stage is judged after its first wait, and then this many times in each further wait
 STAGE_DISTANCE: Final = 0.1  # between the histograms of answers that a stage compares; a smaller one passes
 MAX_SCHEDULE_SECONDS: Final = 366 * 86_400  # between two attempts

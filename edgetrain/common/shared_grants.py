@@ -14,11 +14,13 @@ READS_TASK_DEVICES: Final = (
     ),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
 )
+#: With these and the roll-outs, a function finds the devices that share counts.
+READS_SHARING: Final = Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES,))
 #: Those of a function that calls `TaskDevices.summary`, which also judges the devices' health.
 READS_FLEET_SUMMARY: Final = (
     *READS_TASK_DEVICES,
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
-    Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES,)),
+    READS_SHARING,
 )
 #: Those of a function that sets, pauses and resumes schedules. It can read what they have spent, but not change it.
 CHANGES_SCHEDULES: Final = (

@@ -15,6 +15,7 @@ Earlier releases refuse unknown fields. So `optional` and `exclude_if` leave a f
 default, and a new field has to do the same. A `Document` is the output of a command with `--json`.
 """
 
+from datetime import datetime, timedelta
 from typing import Annotated, Literal, Self, get_args
 
 from pydantic import Field, field_validator
@@ -23,6 +24,7 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.drift import CountsPart, DriftState
 from edgetrain.contracts.verdicts import Comparison
+from edgetrain.contracts.waiting import WaitingCode, WaitReason
 
 Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
@@ -167,7 +169,13 @@ class StagePlan(Contract):
     wait_seconds: int = Field(
         ge=1, le=limits.MAX_STAGE_SECONDS, strict=True, description="The shortest time of each stage."
     )
-    needs_counts: bool = Field(default=True, description="False: devices only have to run the version, and answer.")
+    needs_counts: bool | None = Field(
+        default=None,
+        description=(
+            "Devices always have to run the version without failure. Null: their answers are compared, too, as far as "
+            "they share counts. True: no stage passes without that comparison. False: answers are not compared."
+        ),
+    )
 
     @field_validator("percents")
     @classmethod
@@ -175,6 +183,22 @@ class StagePlan(Contract):
         if list(percents) != sorted(set(percents)):
             raise ValueError("expected increasing percentages, such as 10,50,100")
         return percents
+
+    @property
+    def compares_answers(self) -> bool:
+        """Return whether its stages use the counts that devices share."""
+        return self.needs_counts is not False
+
+    def has_stages_of(self, other: "StagePlan") -> bool:
+        """Return whether two plans differ at most in their evidence, so that one can continue the other."""
+        return (self.percents, self.wait_seconds) == (other.percents, other.wait_seconds)
+
+
+class Selection(Contract):
+    """The devices that get a roll-out's version: the listed ones, and those whose hash is below a limit."""
+
+    devices: tuple[str, ...] = ()
+    below: int = Field(default=0, ge=0)
 
 
 class Stages(Contract):
@@ -185,6 +209,7 @@ class Stages(Contract):
     began_at: str
     checked_at: str | None = None
     waits_for: str | None = Field(default=None, description="The evidence that is still missing, in words.")
+    waits_code: WaitingCode | None = optional("The kind of that evidence.")
     is_complete: bool = Field(default=False, description="Whether the last stage has passed.")
     changed_classes: tuple[str, ...] | None = optional("Only one of the two versions has them: they are not compared.")
 
@@ -223,6 +248,8 @@ class Rollout(Contract):
     #: the sequence of the first order.
     ordinal: int | None = optional()
     stages: Stages | None = optional()
+    #: A roll-out to all devices has none. Nor has one of an earlier release, which selects by `percent` alone.
+    selection: Selection | None = optional()
     halt_reason: str | None = optional()
     #: If it is a rollback: the version that the devices have left.
     rolled_back: Version | None = optional()
@@ -262,6 +289,25 @@ class Rollout(Contract):
     def rejected_version(self) -> int | None:
         """Return the version that a halt or a rollback has taken from the devices."""
         return self.ordered.version if self.state == "HALTED" else self.rolled_back
+
+    @property
+    def waiting(self) -> WaitReason | None:
+        """Return why it has not reached all devices and passed its stages, unless it has halted."""
+        if self.state == "HALTED" or self.is_settled:
+            return None
+        stages = self.stages
+        if not self.chosen:
+            sentence = "It waits for devices: none that it selects has reported on the task. Start some."
+            return WaitReason(code="devices", sentence=sentence, needs_person=True)
+        if stages is None or stages.is_complete:
+            sentence = f"It stays at {self.percent} % of the devices until it is rolled out to more."
+            return WaitReason(code="extension", sentence=sentence, needs_person=True)
+        if stages.waits_for:
+            # Earlier releases stored no code.
+            code = stages.waits_code or "devices"
+            return WaitReason(code=code, sentence=f"It waits: {stages.waits_for}.", needs_person=code == "sharing")
+        end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)
+        return WaitReason(code="time", sentence=f"Its stage lasts until {end:%Y-%m-%d %H:%M} UTC.", needs_person=False)
 
     def has_order(self, sequence: int) -> bool:
         """Return whether the order with this sequence is the roll-out's first one, or one of its renewals."""
@@ -392,6 +438,9 @@ class RolloutDocument(Document):
     )
     halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
     stages: Stages | None = optional("Set if it advances by itself.")
+    waiting: WaitReason | None = optional(
+        "Why it has not reached all devices and passed its stages, unless it has halted."
+    )
     halt_reason: str | None = optional("Why it has halted.")
     still_served: str | None = optional(
         "After a rollback, and in commands after a halt: set if the API serves the rejected version, with the remedy."
@@ -420,6 +469,7 @@ class RolloutDocument(Document):
             chosen=rollout.chosen,
             halts_at=rollout.halts_at,
             stages=rollout.stages,
+            waiting=rollout.waiting,
             halt_reason=rollout.halt_reason,
             still_served=still_served,
         )

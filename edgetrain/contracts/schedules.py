@@ -21,6 +21,7 @@ from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.versions import ServedPointer
+from edgetrain.contracts.waiting import WaitReason
 from edgetrain.contracts.yardsticks import Yardstick
 
 #: A task has at most one schedule of each name. `deployed` is that of the setting `-c retrain`.
@@ -204,6 +205,7 @@ class ScheduleEntry(Document):
     month_dollars: float
     epsilon: float
     attempts: tuple[Attempt, ...]
+    waiting: WaitReason | None = optional("What holds it up, other than the time until its next attempt.")
 
 
 class SchedulesDocument(Document):

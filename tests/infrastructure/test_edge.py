@@ -414,6 +414,7 @@ GRANTS = {
         *rows("GetItem PutItem", "ROLLOUTS", "SCHEDULES"),
         *rows("Query", "DEVICES", "SCHEDULES"),
         *READS_TASK_DEVICES,
+        *rows("BatchGetItem", "SOURCES"),
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
     "ListFleet": {
@@ -455,6 +456,7 @@ GRANTS = {
     # It reads no example, and cannot write the permission to roll out.
     "RunSchedules": {
         *READS_TASK_DEVICES,
+        *rows("BatchGetItem", "SOURCES"),
         *reads("Data", *INDEX),
         *reads("Runs", RUN, *ROUND[-2:], "runs/*/rounds/*/quality.json"),
         *reads("Models", "models/*", "programs/*/current.json", "programs/*/task.json", "schedules/*/rollout.json"),

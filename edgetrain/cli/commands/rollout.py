@@ -19,6 +19,15 @@ if TYPE_CHECKING:
     from edgetrain.contracts.devices import RolloutDocument
     from edgetrain.sdk.deployment import Deployment
 
+CountsOption = Annotated[
+    bool | None,
+    typer.Option(
+        "--with-counts/--without-counts",
+        help="Let no stage pass without comparing the devices' answers, or never compare them.",
+        show_default="compare those of devices that share counts",
+    ),
+]
+
 
 def rollout(
     task: TaskArgument,
@@ -38,7 +47,7 @@ def rollout(
         str | None,
         typer.Option(
             metavar="10,50,100",
-            help="Advance through these percentages while the version's devices run, answer, and look like the others.",
+            help="Advance through these percentages while the version's devices run it without failure.",
             show_default=False,
         ),
     ] = None,
@@ -46,10 +55,7 @@ def rollout(
         str | None,
         typer.Option(metavar="DURATION", help="The shortest time of each stage, such as 30m or 2d.", show_default="1d"),
     ] = None,
-    without_counts: Annotated[
-        bool,
-        typer.Option("--without-counts", help="Do not compare answers in stages: for devices that share no counts."),
-    ] = False,
+    with_counts: CountsOption = None,
     follow: Annotated[
         bool,
         typer.Option(
@@ -84,7 +90,7 @@ def rollout(
         percent=percent,
         stages=stages,
         wait=wait,
-        needs_counts=not without_counts,
+        needs_counts=with_counts,
         follow=follow,
         force=force or yes,
         confirm=None if yes else partial(confirm_worse, is_forced=force),
@@ -106,7 +112,7 @@ def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> 
 
 
 def print_progress(document: "RolloutDocument") -> None:
-    """Print why a roll-out has halted, or how far its stages are, if either applies."""
+    """Print why a roll-out has halted or waits, or how far its stages are, if any of these applies."""
     # Every start of the command line imports this module, so the import waits until it is needed.
     from edgetrain.federated.fleet.stage_plans import describe_progress
 
@@ -129,3 +135,5 @@ def _show(document: "RolloutDocument", *, as_json: bool) -> None:
         f"{document.task} version {document.version} is rolled out to {document.percent} % of the devices (currently "
         f"{document.chosen}){rest}"
     )
+    if document.waiting is not None:
+        console.note(document.waiting.sentence)

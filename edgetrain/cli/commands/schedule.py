@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.commands.rollout import CountsOption
 from edgetrain.cli.confirming import InterfaceOption
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, read_input, with_run_options
@@ -71,7 +72,7 @@ def schedule(
         str | None, _option("Promote after a roll-out in these stages.", metavar="10,50,100", default="no roll-out")
     ] = None,
     wait: Annotated[str | None, _option("The shortest time of each stage.", metavar="DURATION", default="1d")] = None,
-    without_counts: Annotated[bool, _option("Do not compare answers in stages.", "--without-counts")] = False,
+    with_counts: CountsOption = None,
     central: Annotated[bool, _option("Train centrally; --input then has a training's input.", "--central")] = False,
     min_feedback: Annotated[int | None, _option("With --central: train if this many accepted images are new.")] = None,
     now: Annotated[bool, _option("Make an attempt now, also if paused, and wait for its outcome.", "--now")] = False,
@@ -97,7 +98,8 @@ def schedule(
     settings |= {"central": central, "min_feedback": min_feedback, **run_options}
     typed = {"every": every, "monthly_dollars": monthly_dollars, "input": input_file, **settings}
     # A flag that was not given is False, and has to count as None.
-    typed |= {"central": central or None, "without_counts": without_counts or None, "yes": yes or None}
+    typed |= {"central": central or None, "yes": yes or None}
+    typed |= {"with_counts": with_counts or None, "without_counts": with_counts is False or None}
     is_evaluation = run_options.get("rounds") == 0
     actions = [name for name, is_given in (("--remove", remove), ("--pause", pause), ("--resume", resume)) if is_given]
     # Together with an action or `--now`, `--rounds 0` only chooses between the two schedules, and is not a setting.
@@ -121,7 +123,7 @@ def schedule(
         # then go live although its inputs or outputs differ from those of the live version.
         document = read_input(input_file) | ({"accept_interface_change": True} if yes else {})
         entry = deployment.schedules.set(
-            task, document, every=every, monthly_dollars=monthly_dollars, needs_counts=not without_counts, **settings
+            task, document, every=every, monthly_dollars=monthly_dollars, needs_counts=with_counts, **settings
         )
         # The document of `--input` can also make it a schedule that only measures, and `--now` has to run that one.
         is_evaluation = entry.schedule.purpose == "evaluate"
@@ -172,8 +174,8 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
             when = f"every {format_duration(row.every_seconds)}, next at {_format_minute(row.next_at)} UTC"
         rollout = "" if row.rollout is None else f", and rolls out with {format_stage_options(row.rollout)}"
         console.result(f"{row.task} {does} {when}{rollout}.")
-        if row.is_paused:
-            console.result(f"It is {printable(row.explain_pause())}")
+        if entry.waiting is not None:
+            console.result(printable(entry.waiting.sentence))
         limit = "" if row.monthly_dollars is None else f" of {dollars(row.monthly_dollars)}"
         epsilon = "" if row.total_epsilon is None else f"; epsilon {entry.epsilon:g} of {row.total_epsilon:g}"
         console.result(f"Spent: {dollars(entry.month_dollars)}{limit} this month{epsilon}.")

@@ -425,7 +425,7 @@ class Models:
         percent: int | None = None,
         stages: Sequence[int] | str | None = None,
         wait: str | timedelta | None = None,
-        needs_counts: bool = True,
+        needs_counts: bool | None = None,
         follow: bool = False,
         force: bool = False,
         confirm: "Callable[[Comparison], bool | None] | None" = None,
@@ -443,10 +443,10 @@ class Models:
             version: The version's number.
             percent: The percentage of the devices that get it. Default: 100.
             stages: In place of `percent`: rising percentages, such as `[10, 50, 100]`. The roll-out advances by itself
-                while its devices run, answer, and look like the others.
+                while its devices run the version without failure.
             wait: The shortest time of each stage. Default: `"1d"`.
-            needs_counts: Whether a stage passes only if the counts that its devices share look like those of the
-                others.
+            needs_counts: By default, stages also compare the answers of the devices that share counts. With True, no
+                stage passes without that, and a fleet that shares none is refused. With False, they compare none.
             follow: With `stages`: return only when the roll-out has ended. The result's `state` shows how it ended.
             force: Roll it out even if it is worse than the version on the devices, or than a constant box.
             confirm: Called first with the comparison, if the version that it replaces is better or has another

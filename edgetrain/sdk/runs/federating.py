@@ -22,7 +22,14 @@ from edgetrain.sdk.data.importing import note_model
 from edgetrain.sdk.models.comparing import announce_change
 from edgetrain.sdk.privacy.evaluations import check_evaluation
 from edgetrain.sdk.runs.inputs import WantedRun, compose
-from edgetrain.sdk.runs.planning import describe_masks, describe_resumption, describe_start, plan, site_needs
+from edgetrain.sdk.runs.planning import (
+    check_budget,
+    describe_masks,
+    describe_resumption,
+    describe_start,
+    plan,
+    site_needs,
+)
 from edgetrain.sdk.runs.public import Run
 from edgetrain.sdk.runs.reachable import check_reachable
 from edgetrain.sdk.runs.starting import complete_input
@@ -84,6 +91,7 @@ def check_and_start(
     federation = session.federation
     run_input = complete_input(federation, wanted, lambda: session.task(wanted.task))
     check_reachable(session, run_input, require_enrolled=require_enrolled)
+    check_budget(federation, run_input)
     for sentence in (
         *describe_masks(federation, run_input),
         *notes_on_unused(Draft(wanted.parsed, "deployment")),

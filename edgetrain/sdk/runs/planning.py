@@ -24,6 +24,7 @@ from edgetrain.contracts.probabilities import TASK_THRESHOLDS
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.reports.planning import Platform, estimate
+from edgetrain.server.reports.run_budgets import check_run_budget
 from edgetrain.server.state.current_task import may_have_notes
 from edgetrain.server.state.fleet.reachable import lack_of_devices
 from edgetrain.server.state.live_version import find_live_manifest
@@ -55,6 +56,18 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         raise UsageError("rounds is 0: expected 1 or more, because a plan estimates rounds")
     planned.run.check_fleet(partial(lack_of_devices, federation.enrolled, federation.tickets))
     return estimate(federation, platform, planned)
+
+
+def check_budget(federation: Federation, run_input: Mapping[str, Any]) -> None:
+    """Raise `InvalidRunInput` if a new run's budget is below its estimate. Only a run with a budget is planned."""
+    wanted = parse_input(dict(run_input))
+    is_resumed = wanted.run_id is not None and federation.runs.find(keys.run_record(wanted.run_id)) is not None
+    if wanted.budget_dollars is None or wanted.is_evaluation or is_resumed:
+        return
+    checked = make_run_checker(federation).check(run_input)
+    # As in the console, only the clients that functions train have a plan.
+    planned = plan(federation, run_input).dollars if checked.input.functions else None
+    check_run_budget(checked.input, planned, checked.spec.model_bytes)
 
 
 def check_as_caller[Checked](

@@ -44,7 +44,7 @@ class Schedules:
         at: str | None = None,
         stages: str | Sequence[int] | None = None,
         wait: str | timedelta | None = None,
-        needs_counts: bool = True,
+        needs_counts: bool | None = None,
         central: bool = False,
         min_feedback: int | None = None,
         **options: Unpack[RunOptions],
@@ -63,7 +63,7 @@ class Schedules:
             stages: Roll each version out in these stages, as `models.rollout` does,
                 and promote it after the last. Default: no roll-out.
             wait: The shortest time of each stage. Default: a day.
-            needs_counts: Whether stages compare the devices' answers.
+            needs_counts: Whether stages compare the devices' answers. Default: as far as the devices share counts.
             central: Whether it trains centrally.
             min_feedback: With `central`: add accepted feedback, and train only if this many images are new.
             **options: The run's options, such as `rounds`, `devices` and `epsilon`.

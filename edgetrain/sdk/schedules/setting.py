@@ -7,6 +7,7 @@ central training, which starts from the input that is stored with the schedule.
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Any
 
 from edgetrain.contracts import TrainingInput
@@ -15,6 +16,7 @@ from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.errors import UsageError
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.sdk.cloud.outputs import read_outputs, require
+from edgetrain.sdk.fleet.stages import note_evidence
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import make_run_checker
 from edgetrain.sdk.runs.reachable import check_reachable
@@ -24,7 +26,9 @@ from edgetrain.sdk.schedules.acting import connect_schedules
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.tasks.task_files import check_changes, prepare_job
 from edgetrain.server.operations.schedules import budgets
+from edgetrain.server.reports.run_budgets import check_schedule_budget
 from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.fleet.task_devices import TaskDevices
 from edgetrain.server.state.schedule_setting import (
     DECIDED_BY_ATTEMPTS,
     check_attempts,
@@ -78,6 +82,10 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
     outputs = _check_deployment(session, wanted)
     attempt_input = _check_training(session, wanted, outputs) if wanted.is_central else _check_run(session, wanted)
     schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
+    if wanted.rollout is not None:
+        note_evidence(
+            TaskDevices(connect_schedules(session).rows), schedule.task, wanted.rollout, session.reporter.note
+        )
     # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that, anything
     # that can write the table could get roll-outs signed.
     allow_rollouts(session.federation.models, schedule)
@@ -147,8 +155,13 @@ def _check_run(session: Session, wanted: WantedSchedule) -> dict[str, Any]:
     run_input = complete_input(federation, composed, lambda: session.task(wanted.task))
     # Too few devices give only a note, because they may still enrol before the first attempt.
     check_reachable(session, run_input, require_enrolled=False)
+    checker = make_run_checker(federation)
     run_input, notes = check_attempts(
-        make_run_checker(federation), run_input, wanted.total_epsilon, names_clients=typed.parsed.names_clients
+        checker,
+        run_input,
+        wanted.total_epsilon,
+        names_clients=typed.parsed.names_clients,
+        check_budget=partial(check_schedule_budget, wanted.monthly_dollars, checker.find_site),
     )
     for sentence in notes:
         session.reporter.note(sentence)

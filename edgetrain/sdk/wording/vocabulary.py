@@ -95,6 +95,7 @@ SHARED: Final = {
     **{flag(name): Keyword(name) for name in ("every", "monthly_dollars", "total_epsilon")},
     **{flag(name): Keyword(name, "True") for name in ("baselines", "public")},
     "--no-baselines": Keyword("baselines", "False"),
+    "--with-counts": Keyword("needs_counts", "True"),
     "--without-counts": Keyword("needs_counts", "False"),
     "--threshold": Keyword("thresholds"),
     "--lift": Keyword("epsilon", "None"),

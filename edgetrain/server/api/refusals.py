@@ -105,6 +105,7 @@ CODES: Final[dict[str, Meaning]] = {
     "worse_than_live": Meaning(CONFLICT, "The version is worse than the one in use, and `force` is not set."),
     "worse_than_constant": Meaning(CONFLICT, "The detector does not beat a constant box, and `force` is not set."),
     "promotion_not_found": Meaning(NOT_FOUND, "The task has no promotion with this id."),
+    "counts_not_shared": Meaning(CONFLICT, "The stages demand counts, and none of the task's devices has shared any."),
     "version_damaged": Meaning(CONFLICT, "A file of the version, or its signature, does not match its manifest."),
     "signing_disabled": Meaning(
         FORBIDDEN, "The deployment does not let the API sign roll-outs (`-c api_rollouts=no`)."

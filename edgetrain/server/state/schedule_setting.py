@@ -15,7 +15,7 @@ this order: `parse_terms`, `refuse_own_fields`, `split_consent`, `check_attempts
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from numbers import Real
@@ -135,7 +135,12 @@ def split_consent(
 
 
 def check_attempts(
-    checker: RunChecker, given: Mapping[str, Any], total_epsilon: float | None, *, names_clients: bool
+    checker: RunChecker,
+    given: Mapping[str, Any],
+    total_epsilon: float | None,
+    *,
+    names_clients: bool,
+    check_budget: Callable[[CheckedRun], None],
 ) -> tuple[dict[str, Any], list[str]]:
     """Check a schedule's runs as StartRun would now. Return the input to store, and what is known about the attempts.
 
@@ -143,7 +148,7 @@ def check_attempts(
     default, and is not stored, so that each attempt counts the devices anew.
 
     Raises:
-        PermanentError: the runs would be refused, or the budget of epsilon does not fit them.
+        PermanentError: the runs would be refused, or a budget does not fit them.
     """
     stores = checker.stores
     wanted = parse_input(given)
@@ -159,6 +164,7 @@ def check_attempts(
     notes = check_default_masks(checker, first)
     checked = checker.check(first)
     _check_epsilon(checked, total_epsilon)
+    check_budget(checked)
     return stored, [
         *notes,
         *notes_on_unused(Draft(wanted, "deployment")),

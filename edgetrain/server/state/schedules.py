@@ -25,6 +25,7 @@ from edgetrain.contracts import RunInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.server.state.attempts import MAX_SHOWN_ATTEMPTS, AttemptStore, TaskTotals
+from edgetrain.server.state.waiting_schedules import find_waiting
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.rows import BODY, TableRows
 
@@ -195,13 +196,14 @@ def summarise_schedule(
         totals = totals.add(current)
         if all(one.id != current.id for one in attempts):
             attempts.insert(0, current)
-    return ScheduleEntry(
+    entry = ScheduleEntry(
         schedule=schedule,
         month_dollars=totals.get(schedule.name).dollars_by_month.get(f"{now.astimezone(UTC):%Y-%m}", 0),
         # Dollars count by schedule and month. Epsilon counts over all time, and over all of the task's schedules.
         epsilon=sum(one.epsilon for one in totals.schedules.values()),
         attempts=tuple(attempts[:MAX_SHOWN_ATTEMPTS]),
     )
+    return entry.model_copy(update={"waiting": find_waiting(entry, now)})
 
 
 def get_epsilon(run: RunInput) -> float:

@@ -339,7 +339,7 @@ export type ServedVersion = Read<typeof ServedVersion>;
 export const StagePlan = record({
   percents: listOf(number),
   wait_seconds: number,
-  needs_counts: orElse(flag, true),
+  needs_counts: optional(flag),
 });
 export type StagePlan = Read<typeof StagePlan>;
 
@@ -349,10 +349,18 @@ export const Stages = record({
   began_at: anyText,
   checked_at: optional(anyText),
   waits_for: optional(anyText),
+  waits_code: optional(oneOf("time", "extension", "devices", "sites", "counts", "sharing", "difference", "stages", "pause", "dollars", "epsilon")),
   is_complete: orElse(flag, false),
   changed_classes: optional(listOf(anyText)),
 });
 export type Stages = Read<typeof Stages>;
+
+export const WaitReason = record({
+  code: oneOf("time", "extension", "devices", "sites", "counts", "sharing", "difference", "stages", "pause", "dollars", "epsilon"),
+  sentence: anyText,
+  needs_person: flag,
+});
+export type WaitReason = Read<typeof WaitReason>;
 
 export const RolloutDocument = record({
   task: anyText,
@@ -364,6 +372,7 @@ export const RolloutDocument = record({
   chosen: number,
   halts_at: number,
   stages: optional(Stages),
+  waiting: optional(WaitReason),
   halt_reason: optional(anyText),
   still_served: optional(anyText),
   notice: optional(anyText),
@@ -996,6 +1005,7 @@ export const ScheduleEntry = record({
   month_dollars: number,
   epsilon: number,
   attempts: listOf(Attempt),
+  waiting: optional(WaitReason),
 });
 export type ScheduleEntry = Read<typeof ScheduleEntry>;
 

@@ -103,7 +103,7 @@ def _choose_pace(
         reporting["X-Share-Seconds"] = str(rollout.stages.plan.wait_seconds // REPORTS_PER_STAGE)
         order = rollout.ordered
         is_selected = version_for(rollout, request.caller["device"]) == order.version
-        if is_selected and order.previous is not None and rollout.stages.plan.needs_counts:
+        if is_selected and order.previous is not None and rollout.stages.plan.compares_answers:
             reporting["X-Compared-Version"] = str(order.previous)
     # Without a roll-out the task is left out, so that a device cannot count more than once by inventing names.
     client = f"{request.caller['device']}/{'' if rollout is None else task}"

@@ -116,7 +116,7 @@ class RolloutRequest(Contract):
     percent: int = Field(default=100, ge=1, le=100, strict=True, description="Share of the devices.")
     stages: StagePlan | None = Field(default=None, description="In place of `percent`: it then advances by itself.")
     at_least_one: bool = Field(
-        default=False, strict=True, description="Raise `percent` if it selects no device. Stages always do that."
+        default=False, strict=True, description="Not needed: every share has at least one device."
     )
     force: bool = Field(
         default=False,

@@ -9,13 +9,14 @@ An *order* tells a device which version to run, and the *publisher's key* is the
 the published versions, and `fresh` makes a response that must not be cached.
 """
 
-from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
+from edgetrain.errors import CountsNotShared, DataInvalid, ModelNotFound, RequestRefused, RolloutChanged, UsageError
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task, require_passing
 from edgetrain.server.api.models.messages import RollbackRequest, RolloutRequest
 from edgetrain.server.comparison.rollout_choice import decide_rollout
 from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.fleet.stage_checks import check_evidence
 
 
 def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Request) -> Response:
@@ -33,12 +34,13 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
     current = allowed.devices.rollout(manifest.task)
     require_passing(wanted.version, decide_rollout(allowed.models, current, manifest, comparison, force=wanted.force))
     try:
-        return fresh(
-            allowed.roll_out(manifest, wanted.percent, comparison, plan=wanted.stages, at_least_one=wanted.at_least_one)
-        )
+        check_evidence(allowed.devices.task_devices, manifest.task, wanted.stages, allowed.now().timestamp())
+        return fresh(allowed.roll_out(manifest, wanted.percent, comparison, plan=wanted.stages))
     except ModelNotFound as error:
         # Despite its name, this is the code for any version that devices cannot run.
         raise RequestRefused(str(error), code="not_a_detector") from error
+    except CountsNotShared as error:
+        raise RequestRefused(str(error), code="counts_not_shared") from error
     except DataInvalid as error:
         raise RequestRefused(str(error), code="version_damaged") from error
 

@@ -17,7 +17,7 @@ from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_TASK_DEVICES
+from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.server.api import messages, queries
 from edgetrain.server.api.models import messages as release_messages
@@ -79,6 +79,7 @@ ROLL_OUT_MODEL: Final = Function(
             Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SCHEDULES)),
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SCHEDULES)),
             *READS_TASK_DEVICES,
+            READS_SHARING,
         ),
     ),
     variables=(MODELS, STATE_TABLE, "PUBLISHER_KEY", "API_ROLLOUTS"),
@@ -213,7 +214,14 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "releases",
         "Roll a version out to some or all devices",
         {200: Reply("The roll-out", RolloutDocument)},
-        ("signing_disabled", "version_damaged", "worse_than_live", "worse_than_constant", *OF_DETECTOR),
+        (
+            "signing_disabled",
+            "version_damaged",
+            "counts_not_shared",
+            "worse_than_live",
+            "worse_than_constant",
+            *OF_DETECTOR,
+        ),
         f"A version that is worse than the one on the devices needs `force`, as in a promotion. {FOR_RELEASERS}",
         RELEASERS,
         body=release_messages.RolloutRequest,

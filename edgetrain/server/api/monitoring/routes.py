@@ -97,6 +97,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         Reply("The stages", ScheduleStages),
         "schedule_not_found",
         "signing_disabled",
+        "counts_not_shared",
         body=ScheduleStages,
         example={"stages": {"percents": [10, 50, 100], "wait_seconds": 86400}},
         records=Records(body=("stages",)),

@@ -9,12 +9,14 @@ releases and runs. `fresh` makes a response with status 200 that must not be cac
 
 from collections.abc import Callable
 from datetime import datetime
+from functools import partial
 
 from edgetrain import limits
 from edgetrain.errors import PermanentError, RequestRefused, UsageError
 from edgetrain.server.api.http import Request, Response, fresh, read_body, shown
 from edgetrain.server.api.monitoring.messages import NewSchedule, ScheduleChoice, StoredSchedule
 from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
+from edgetrain.server.reports.run_budgets import check_schedule_budget
 from edgetrain.server.state import schedule_changes, schedule_setting
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.run_checker import RunChecker
@@ -50,6 +52,7 @@ def set_schedule(
             add_task_devices(checker.stores, requested_input, now.timestamp()),
             terms.total_epsilon,
             names_clients=parse_input(requested_input).names_clients,
+            check_budget=partial(check_schedule_budget, terms.monthly_dollars, checker.find_site),
         )
     except PermanentError as error:
         # The message may quote the input, whose JSON can have half of a surrogate pair.

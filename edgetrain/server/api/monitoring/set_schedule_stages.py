@@ -8,17 +8,29 @@ same reason, the permission is stored in ModelsBucket (`models`), and not only i
 that can write the state table could get roll-outs signed.
 """
 
+import time
+from collections.abc import Callable
+
 from edgetrain.contracts.schedules import TaskSchedule
-from edgetrain.errors import RequestRefused
+from edgetrain.errors import CountsNotShared, RequestRefused
 from edgetrain.server.api.http import Request, Response, fresh, read_body
 from edgetrain.server.api.monitoring.messages import ScheduleStages
 from edgetrain.server.api.monitoring.schedule_requests import read_scheduled_task, refuse_missing_schedule
+from edgetrain.server.state.fleet.stage_checks import check_evidence
+from edgetrain.server.state.fleet.task_devices import TaskDevices
 from edgetrain.server.state.schedule_changes import change_schedule
 from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
 from edgetrain.storage.base import ObjectStore
 
 
-def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Request, *, can_roll_out: bool) -> Response:
+def set_schedule_stages(
+    store: ScheduleStore,
+    models: ObjectStore,
+    request: Request,
+    *,
+    can_roll_out: bool,
+    clock: Callable[[], float] = time.time,
+) -> Response:
     """Set or remove the stages of a task's retraining schedule.
 
     Raises:
@@ -32,6 +44,10 @@ def set_schedule_stages(store: ScheduleStore, models: ObjectStore, request: Requ
             "this deployment lets no function sign roll-outs (api_rollouts=no), so a schedule cannot have stages",
             code="signing_disabled",
         )
+    try:
+        check_evidence(TaskDevices(store.rows), task, wanted.stages, clock())
+    except CountsNotShared as error:
+        raise RequestRefused(str(error), code="counts_not_shared") from error
 
     # `change_schedule` calls this with the stored row, and writes the fields that it returns.
     def allow(row: TaskSchedule) -> dict[str, object]:

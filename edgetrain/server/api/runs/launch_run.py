@@ -9,6 +9,7 @@ from edgetrain.server.api.http import NO_STORE, Request, Response, check_size, p
 from edgetrain.server.api.images.sent_images import json_object
 from edgetrain.server.api.runs.messages import LaunchedRun, ResumeRequest
 from edgetrain.server.api.runs.run_rights import VersionStores, check_run_rights
+from edgetrain.server.reports.run_budgets import check_unplanned_budget
 from edgetrain.server.state.starting import RunAccess, find_stored_input, resume_run, start_or_resume
 from edgetrain.server.state.trained_tasks import check_trained
 from edgetrain.server.validation.inputs import parse_input
@@ -49,6 +50,8 @@ def launch_run(access: Launched, request: Request) -> Response:
             # Despite its name, this checks that the task has a training program, and not that it has been trained.
             check_trained(access.models, wanted.task)
             check_run_rights(access, request, wanted)
+            if wanted.run_id is None or find_stored_input(access, wanted.run_id) is None:
+                check_unplanned_budget(wanted)
             started = start_or_resume(access, run_input)
     # These errors are the caller's fault. As a `RequestRefused` with a code, each becomes an HTTP error.
     except RunNotFound as error:

@@ -6,7 +6,7 @@ from edgetrain import limits
 from edgetrain.contracts import RunInput, TaskSpec
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.verdicts import InterfaceChange
-from edgetrain.errors import PermanentError
+from edgetrain.errors import InvalidRunInput, PermanentError
 from edgetrain.ids import is_id
 from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import Request, Response, check_size, fresh, parameters
@@ -14,6 +14,7 @@ from edgetrain.server.api.images.sent_images import json_object
 from edgetrain.server.api.runs.launch_run import EXPECTED
 from edgetrain.server.api.runs.plan_messages import Estimate, RunPlan
 from edgetrain.server.api.runs.run_rights import VersionStores, check_run_rights
+from edgetrain.server.reports.run_budgets import check_run_budget
 from edgetrain.server.validation.context import RunContext
 from edgetrain.server.validation.plan import PlannedRun, check_plan
 
@@ -73,6 +74,11 @@ def plan_run(
         else:
             # The response has only some fields of the plan. Without recorded runs to go by, its time is a guess.
             estimated = Estimate(**plan.model_dump(include=set(Estimate.model_fields)), is_rough=not plan.recorded_runs)
+    try:
+        if not is_taken:
+            check_run_budget(planned.run.input, estimated.dollars if estimated else None, planned.run.spec.model_bytes)
+    except InvalidRunInput as error:
+        return fresh(RunPlan(refusal=_text(error), is_name_taken=False))
     return fresh(
         RunPlan(
             is_name_taken=is_taken,

@@ -58,7 +58,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
             "promotion_not_found",
             "version_damaged",
         ),
-        *("signing_disabled", "nothing_to_roll_back", "rollout_changed"),
+        *("signing_disabled", "nothing_to_roll_back", "rollout_changed", "counts_not_shared"),
         *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
     }
     operators |= {"schedule_invalid", "schedule_not_found"}  # test_schedules.py

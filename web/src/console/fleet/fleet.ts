@@ -82,7 +82,7 @@ export class Devices extends Members<Device> {
 
   /** Fetch a page of a fleet's devices, by id. */
   pageOfFleet(fleet: string): Promise<Page<Device>> {
-    return request(this.api, path`/devices?limit=${LIMIT}&fleet=${fleet}`, pageOfDevices);
+    return request(this.api, path`/devices?limit=${MAX_DEVICES}&fleet=${fleet}`, pageOfDevices);
   }
 
   /** Fetch a device with its history; null if there is none with this id. */

@@ -16,8 +16,7 @@ export type Catalogue = responses.ModelList;
 export type Version = responses.Version;
 export type Promotion = responses.PromotionEntry;
 /** The devices that a roll-out reaches: one share of them, or growing shares. */
-export type Extent =
-  { readonly percent: number; readonly at_least_one?: boolean } | { readonly stages: responses.StagePlan };
+export type Extent = { readonly percent: number } | { readonly stages: responses.StagePlan };
 
 export class Models {
   constructor(private readonly api: Api) {}

@@ -65,8 +65,7 @@ export function askSchedule(
   const exampleEpsilon = amountField(epsilonOf("example_privacy"));
   const total = amountField(before?.total_epsilon);
   const isStaged = make("input", { checked: Boolean(before?.rollout) });
-  // Devices share counts only if their owners choose to. Without any, every unattended roll-out would wait and halt.
-  const stages = createStageFields(isStaged, before?.rollout ?? { ...USUAL_STAGES, needs_counts: false });
+  const stages = createStageFields(isStaged, before?.rollout ?? USUAL_STAGES);
   const more = make(
     "details",
     { open: total.value !== "" || sites.value !== "" },
