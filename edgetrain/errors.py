@@ -478,6 +478,10 @@ class NameTaken(UsageError):
     """An enrolled device, or a site that has joined, already has this name."""
 
 
+class CountsNotShared(UsageError):
+    """Stages demand counts of answers, which none of the task's devices has shared."""
+
+
 class ChangedMeanwhile(UsageError):
     """The subject of a change is no longer as it was shown or read, so the change was not made."""
 

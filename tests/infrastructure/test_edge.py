@@ -414,6 +414,7 @@ GRANTS = {
         *rows("GetItem PutItem", "ROLLOUTS", "SCHEDULES"),
         *rows("Query", "DEVICES", "SCHEDULES"),
         *READS_TASK_DEVICES,
+        *rows("BatchGetItem", "SOURCES"),
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
     "ListFleet": {
@@ -447,6 +448,7 @@ GRANTS = {
         *rows("PutItem", "SOURCES", "DUE-JUDGEMENTS"),
         *rows("Query BatchGetItem", "SOURCES", "WATCHES#*#*"),
         *READS_TASK_DEVICES,
+        *rows("Query", "POLLERS"),
         *rows("GetItem PutItem", "REPORTERS#*", "REPORTERS-PROGRESS"),
         *rows("Query PutItem DeleteItem", "DEVICE-FINDINGS"),
         *rows("GetItem PutItem DeleteItem", "WATCH-FLEET"),
@@ -454,6 +456,7 @@ GRANTS = {
     # It reads no example, and cannot write the permission to roll out.
     "RunSchedules": {
         *READS_TASK_DEVICES,
+        *rows("BatchGetItem", "SOURCES"),
         *reads("Data", *INDEX),
         *reads("Runs", RUN, *ROUND[-2:], "runs/*/rounds/*/quality.json"),
         *reads("Models", "models/*", "programs/*/current.json", "programs/*/task.json", "schedules/*/rollout.json"),

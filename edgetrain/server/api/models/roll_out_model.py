@@ -9,7 +9,7 @@ An *order* tells a device which version to run, and the *publisher's key* is the
 the published versions, and `fresh` makes a response that must not be cached.
 """
 
-from edgetrain.errors import DataInvalid, ModelNotFound, RequestRefused, UsageError
+from edgetrain.errors import CountsNotShared, DataInvalid, ModelNotFound, RequestRefused, UsageError
 from edgetrain.server.api.actions import acting, refuse_changed
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
@@ -17,6 +17,7 @@ from edgetrain.server.api.models.catalogue import Catalogue, checked_task, requi
 from edgetrain.server.api.models.messages import RollbackRequest, RolloutRequest
 from edgetrain.server.comparison.rollout_choice import decide_rollout
 from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.fleet.stage_checks import check_evidence
 from edgetrain.server.state.seen import check_rollout
 
 
@@ -38,18 +39,14 @@ def roll_out_model(rollouts: Rollouts | None, catalogue: Catalogue, request: Req
         check_rollout(wanted.seen, current)
     require_passing(wanted.version, decide_rollout(allowed.models, current, manifest, comparison, force=wanted.force))
     try:
+        check_evidence(allowed.devices.task_devices, manifest.task, wanted.stages, allowed.now().timestamp())
         with acting(request):
-            done = allowed.roll_out(
-                manifest,
-                wanted.percent,
-                comparison,
-                plan=wanted.stages,
-                at_least_one=wanted.at_least_one,
-                seen=wanted.seen,
-            )
+            done = allowed.roll_out(manifest, wanted.percent, comparison, plan=wanted.stages, seen=wanted.seen)
     except ModelNotFound as error:
         # Despite its name, this is the code for any version that devices cannot run.
         raise RequestRefused(str(error), code="not_a_detector") from error
+    except CountsNotShared as error:
+        raise RequestRefused(str(error), code="counts_not_shared") from error
     except DataInvalid as error:
         raise RequestRefused(str(error), code="version_damaged") from error
     return fresh(done)

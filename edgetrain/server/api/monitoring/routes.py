@@ -98,6 +98,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         Reply("The stages", ScheduleStages),
         "schedule_not_found",
         "signing_disabled",
+        "counts_not_shared",
         body=NewStages,
         example={"stages": {"percents": [10, 50, 100], "wait_seconds": 86400}},
         records=Records(body=("stages",)),
