@@ -1,1 +1,1 @@
-"""The record of changes: who has changed what through the API, and when."""
+"""The record of changes: who has changed what, and when."""

@@ -1,4 +1,4 @@
-"""Keep the record of changes: who has called a route that changes something, and with which result.
+"""Record who has called a route that changes something, and with which result.
 
 Each route declares whether it is recorded, and which values of its request and reply are kept (`ApiRoute.records`).
 `Recorder` wraps the route's function, so the routes themselves have no code for this. `GET /changes` reads the record.
@@ -6,20 +6,18 @@ Each route declares whether it is recorded, and which values of its request and 
 
 import json
 from codecs import BOM_UTF8
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
 from edgetrain import limits
 from edgetrain.contracts import Contract
-from edgetrain.contracts.changes import CallerKind, Change
+from edgetrain.contracts.changes import CallerKind
 from edgetrain.errors import RequestRefused
-from edgetrain.server.api.http import Request, Response, utc
+from edgetrain.server.api.http import Request, Response
 from edgetrain.server.api.routes.base import ApiRoute
-from edgetrain.server.state.changes import ChangeStore, new_position
-
-#: The most characters of a value that are kept.
-CHARACTERS: Final = 200
+from edgetrain.server.state.change_entries import format_values, new_change, record_change
+from edgetrain.server.state.changes import ChangeStore
 
 
 @dataclass(frozen=True)
@@ -52,44 +50,24 @@ class Recorder:
         )
         if not declared.is_recorded:
             return route(request)
-        now = self.now()
-        kind, who = _caller(request)
-        change = Change(
-            # The id is the row's sort key, so a second `put` of this change replaces the first.
-            id=new_position(now),
-            at=utc(now),
-            kind=kind,
-            who=who,
-            action=name,
-            # All path parameters are kept, but only the declared fields of the body.
-            details=_values(request.path, request.path) | _values(_object(request.body), declared.records.body),
-            result="unknown",
-            error=None,
-        )
+        # All path parameters are kept, but only the declared fields of the body.
+        sent = format_values(request.path, request.path) | format_values(_object(request.body), declared.records.body)
+        change = new_change(*_caller(request), name, sent, self.now())
         # This is the route without a token: an enrolment. The caller's name is known only from the reply.
         if change.kind == "invited":
             response = route(request)
-            done = _done(change, declared, response)
-            self.store.put(done.model_copy(update={"who": done.details.get("name", "")}))
+            details = sent | _read_reply(declared, response)
+            done = {"who": details.get("name", ""), "details": details, "result": "done"}
+            self.store.put(change.model_copy(update=done))
             return response
-        self.store.put(change)
-        try:
+        with record_change(self.store, change, find_refusal=_find_refusal, failed=self.failed) as details:
             response = route(request)
-        except RequestRefused as refusal:
-            self._complete(change.model_copy(update={"result": "refused", "error": refusal.code}))
-            raise
-        self._complete(_done(change, declared, response))
+            details.update(_read_reply(declared, response))
         return response
 
-    def _complete(self, change: Change) -> None:
-        """Store the result. If that fails, the record stays `unknown`.
 
-        The error is not raised, because the caller would then repeat a change that has been made.
-        """
-        try:
-            self.store.put(change)
-        except Exception:
-            self.failed()
+def _find_refusal(error: Exception) -> str | None:
+    return error.code if isinstance(error, RequestRefused) else None
 
 
 def _caller(request: Request) -> tuple[CallerKind, str]:
@@ -109,11 +87,10 @@ def _caller(request: Request) -> tuple[CallerKind, str]:
     return "invited", ""  # it enrols with an invitation, and has no token yet
 
 
-def _done(change: Change, declared: ApiRoute, response: Response) -> Change:
-    """Return the change as a success, with the declared fields of the reply among its details."""
+def _read_reply(declared: ApiRoute, response: Response) -> dict[str, str]:
+    """Return the declared fields of a reply as details."""
     reply = response.body.model_dump(mode="json") if isinstance(response.body, Contract) else {}
-    details = change.details | _values(reply, declared.records.reply)
-    return change.model_copy(update={"result": "done", "details": details})
+    return format_values(reply, declared.records.reply)
 
 
 def _object(body: bytes) -> Mapping[str, Any]:
@@ -124,27 +101,3 @@ def _object(body: bytes) -> Mapping[str, Any]:
     except ValueError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}
-
-
-def _values(fields: Mapping[str, Any], names: Iterable[str]) -> dict[str, str]:
-    """Return the fields with these `names` as text, without those that are missing or null."""
-    return {name: _text(fields[name]) for name in names if fields.get(name) is not None}
-
-
-def _text(value: object) -> str:
-    """Return a value, or a list's values, as short text that UTF-8 can encode."""
-    parts = value if isinstance(value, list) else [value]
-    text = ", ".join(map(_part_text, parts))
-    if len(text) > CHARACTERS:
-        text = text[:CHARACTERS] + "..."
-    # JSON's escapes can give lone surrogates, which become question marks here.
-    return text.encode(errors="replace").decode()
-
-
-def _part_text(part: object) -> str:
-    if isinstance(part, str):
-        return part
-    if isinstance(part, list | dict):
-        # Nested values are not recorded.
-        return "..."
-    return json.dumps(part)

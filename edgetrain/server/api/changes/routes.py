@@ -1,6 +1,6 @@
 """Declare the route with which operators read the record of changes.
 
-That record is the API's audit log: who has asked for which change, and with what result. It is a partition of the state
+That record is the deployment's audit log: who has changed what, and with what result. It is a partition of the state
 table. The declaration gives the route its OpenAPI description, and its Lambda function its grants and rate limit.
 """
 
@@ -20,15 +20,21 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "ListChanges": ApiRoute(
         "GET /changes",
         "changes",
-        "Who has changed what through the API, newest first",
+        "Who has changed what, newest first",
         {200: Reply("One page", ChangesDocument)},
         ("not_an_operator", *STORED),
         FOR_OPERATORS,
         OPERATORS,
         query=queries.ChangesQuery,
-        # The only function that reads the record. It cannot write it.
+        # The only function that reads the record. It cannot write it. It looks up the numbers of runs and the
+        # names of devices for the sentences.
         function=Function(
-            access=Access(state_table=(Rows(actions=("Query",), partitions=(row_keys.DYNAMO_CHANGES,)),)),
+            access=Access(
+                state_table=(
+                    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_CHANGES,)),
+                    Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUN_INDEX, row_keys.DYNAMO_DEVICES)),
+                )
+            ),
             variables=(STATE_TABLE,),
             rate=limits.OPERATOR_RATE,
             burst=limits.OPERATOR_BURST,
