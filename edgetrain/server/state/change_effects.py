@@ -129,9 +129,10 @@ def compare_schedules(before: TaskSchedule | None, after: TaskSchedule) -> Effec
     if after.is_paused and not after.is_paused_by_operator and before.paused_at != after.paused_at:
         return Effect("PauseSchedule", facts | {"is_restored": after.is_restored})
     facts["ends_pause"] = before.is_paused and not after.is_paused
-    # Setting a schedule renews `set_at`. Its stages can also be set alone.
+    # A schedule may be set again with the same values, and its stages can also be set alone.
     if (
-        before.set_at != after.set_at
+        before == after
+        or before.set_at != after.set_at
         or before.input != after.input
         or _describe_terms(before) != _describe_terms(after)
     ):

@@ -37,7 +37,7 @@ def deployed(pools, gateway, process, monkeypatch, tmp_path):
     return made
 
 
-def test_changes_name_scripts_and_quote_what_callers_sent(edgetrain_, deployed, monkeypatch):
+def test_changes_name_scripts_and_show_only_the_sentence(edgetrain_, deployed, monkeypatch):
     client = edgetrain_("users", "add", "night", "--json").document["client_id"]
     change = Change(
         id="1",
@@ -48,10 +48,13 @@ def test_changes_name_scripts_and_quote_what_callers_sent(edgetrain_, deployed, 
         details={"name": "x\n\x1b[2J", "tasks": "toy"},
         result="refused",
         error="body_invalid",
+        task=None,
+        sentence="Tried to invite a site to toy, but was refused.",
+        subjects=(),
     )
     monkeypatch.setattr(Users, "changes", lambda *_: ChangesDocument(changes=(change,), next=None))
     _, row = edgetrain_("users", "changes").stdout.splitlines()
-    wanted = r"2026-01-02 03:04:05 night (script) InviteSite name='x\n\x1b[2J' tasks=toy refused: body_invalid"
+    wanted = "2026-01-02 03:04:05 night (script) Tried to invite a site to toy, but was refused."
     assert " ".join(row.split()) == wanted
 
 

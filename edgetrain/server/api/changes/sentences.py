@@ -22,6 +22,7 @@ REASONS: Final = {
     "worse_than_constant": "The detector is no better than a constant box.",
     "signing_disabled": "The deployment does not let the API sign roll-outs.",
     "rollout_changed": "The roll-out had changed meanwhile.",
+    "changed_meanwhile": "It had been changed since the caller saw it.",
     "device_not_found": "There is no such device.",
     # Only commands have the following codes.
     "promotion_failed": "The version failed its self-test, or another one was being promoted.",

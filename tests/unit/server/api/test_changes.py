@@ -15,10 +15,11 @@ from edgetrain.contracts.changes import Change
 from edgetrain.deployment.handlers import route_entry
 from edgetrain.errors import ApiRefused, TransientError, UsageError
 from edgetrain.sdk.users.changes import read_changes
-from edgetrain.server.api.changes.recording import CHARACTERS, Recorder
+from edgetrain.server.api.changes.recording import Recorder
 from edgetrain.server.api.http import CHANGES_TABLE, Request, Response, fresh, utc
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.routes.base import ApiRoute, Function
+from edgetrain.server.state.change_entries import CHARACTERS
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import OPERATOR, Console
@@ -38,6 +39,8 @@ NOT_RECORDED = {
 def console(monkeypatch: pytest.MonkeyPatch) -> Console:
     """Return a deployment whose functions have the variable that the stack gives them."""
     made = Console().for_golden_events()
+    # Its roll-outs were made without a caller, and are recorded as automatic.
+    del made.cloud.table.rows[row_keys.DYNAMO_CHANGES]
     monkeypatch.setenv(CHANGES_TABLE, "table")
     monkeypatch.setattr(route_entry, "client", lambda *_: made.cloud.table)
     return made
@@ -116,8 +119,10 @@ def test_the_record_names_the_signer_and_each_target_but_no_code(console: Consol
     )
     console.ask("POST", "/sites/north/suspend", claims={"scope": "edgetrain/detect", "username": "eve"})
     console.ask("GET", "/devices", claims=ADA)
+    rolled_out = {"task": "objects", "version": "1", "previous_version": "2", "percent": "100", "sequence": "3"}
+    rolled_out["devices"] = "1"
     assert [(one.who, one.action, one.details, one.error or one.result) for one in recorded(console)] == [
-        ("ada", "RollOutModel", {"task": "objects", "version": "1", "percent": "100", "sequence": "3"}, "done"),
+        ("ada", "RollOutModel", rolled_out, "done"),
         ("ada", "InviteDevice", {"name": "gate"}, "done"),
         ("ada", "InviteSite", {"name": "south", "tasks": "toy"}, "done"),
         ("gate", "EnrolDevice", {"name": "gate", "device": device}, "done"),

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
-from edgetrain.contracts.changes import Change
+from edgetrain.contracts.changes import StoredChange
 from edgetrain.federated.fleet.health import summarize_report
 from edgetrain.server.state.changes import new_position
 from tests.helpers.api.console import Console
@@ -70,7 +70,7 @@ def test_the_changes_of_a_device_and_its_fleet_are_found_part_by_part(console, m
     targets = [{"device": "one"}, *[{"device": "two"}] * 4, {"fleet": "pumps"}, {"name": "one"}, {"device": "one"}]
     for at, details in enumerate(targets):
         fields = {"kind": "person", "who": "ada", "result": "done", "error": None, "at": "2026-01-01T00:00:00+00:00"}
-        console.changes.put(Change(id=new_position(at), action=str(at), details=details, **fields))
+        console.changes.put(StoredChange(id=new_position(at), action=str(at), details=details, **fields))
     path = f"/changes?device=one&fleet=pumps&limit={limit}"
     pages = [console.ask("GET", path).json]
     while pages[-1]["next"] is not None:
