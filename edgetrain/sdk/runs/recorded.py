@@ -14,7 +14,7 @@ RECORDED_FIELDS: Final = ("task", "run_id", "rounds", "sites", "base_version", "
 
 def start_recorded(session: Session, run_input: Mapping[str, Any]) -> StartedRun:
     """Do what `start_or_resume` does."""
-    with session.recording("LaunchRun", **{name: run_input.get(name) for name in RECORDED_FIELDS}):
+    with session.record("LaunchRun", **{name: run_input.get(name) for name in RECORDED_FIELDS}):
         started = start_or_resume(session.federation, run_input)
         note(run_id=started.run_id, how=started.how)
     return started
@@ -22,7 +22,7 @@ def start_recorded(session: Session, run_input: Mapping[str, Any]) -> StartedRun
 
 def resume_recorded(session: Session, run_id: str, rounds: int | None, secure_aggregation: bool | None) -> StartedRun:
     """Do what `resume_run` does."""
-    with session.recording("LaunchRun", run_id=run_id):
+    with session.record("LaunchRun", run_id=run_id):
         started = resume_run(session.federation, run_id, rounds, secure_aggregation)
         note(how=started.how)
     return started
@@ -30,7 +30,7 @@ def resume_recorded(session: Session, run_id: str, rounds: int | None, secure_ag
 
 def stop_recorded(session: Session, run_id: str) -> bool:
     """Do what `stop_run` does."""
-    with session.recording("StopRun", run=run_id):
+    with session.record("StopRun", run=run_id):
         is_stopped = stop_run(session.federation, run_id)
         note(status="ABORTED" if is_stopped else "SUCCEEDED")
     return is_stopped

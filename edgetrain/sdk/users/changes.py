@@ -82,9 +82,9 @@ def record_command(
             return USAGE_REFUSALS[action]
         return next((code for kind, code in REFUSALS.items() if isinstance(error, kind)), None)
 
-    def failed() -> None:
+    def report_failure() -> None:
         reporter.note("The result could not be stored in the record of changes, which shows it as not known.")
 
     change = new_change("command", who, action, format_facts(facts), time())
-    with record_change(store, change, find_refusal=find_refusal, failed=failed):
+    with record_change(store, change, find_refusal=find_refusal, failed=report_failure):
         yield

@@ -64,7 +64,7 @@ def test_each_recorded_route_has_a_sentence_and_words_for_its_refusals(name):
 
 def test_each_action_and_refusal_of_a_command_has_words():
     sources = (path.read_text() for path in Path(edgetrain.__file__).parent.joinpath("sdk").rglob("*.py"))
-    actions = {action for source in sources for action in re.findall(r'\.recording\(\s*"(\w+)"[, ]', source)}
+    actions = {action for source in sources for action in re.findall(r'\.record\(\s*"(\w+)"[, ]', source)}
     assert "RollBackModel" in actions
     assert actions <= DEEDS.keys()
     assert {*REFUSALS.values(), *USAGE_REFUSALS.values()} <= CODES.keys() | REASONS.keys()
