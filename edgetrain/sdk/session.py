@@ -9,6 +9,7 @@ Most imports are inside the methods, so that a command loads only the modules th
 
 import os
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -78,6 +79,21 @@ class Session:
     def poll_interval(self) -> float:
         """The seconds between two polls. They are longer on AWS, where requests cost money."""
         return poll_interval(self.connection.is_local)
+
+    @cached_property
+    def caller(self) -> str:
+        """The name under which the record of changes shows this program."""
+        from edgetrain.sdk.users.changes import name_caller
+
+        return name_caller(self.connection)
+
+    def record(self, action: str, **facts: object) -> AbstractContextManager[None]:
+        """Return the context in which a change is made, so that it goes into the record of changes with its `Facts`."""
+        from edgetrain.sdk.users.changes import record_command
+
+        if (store := self.federation.changes) is None:
+            return nullcontext()
+        return record_command(store, self.caller, self.reporter, action, facts)
 
     def open_federation(self, task: str | None) -> "Federation":
         """Return the federation, after checking a task's name or file.

@@ -34,6 +34,7 @@ from edgetrain.common.key_patterns import (
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
 from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.server.api.routes.base import RECORDS_CHANGES
 from stacks.packaging.notebooks import build_notebook_project
 
 #: Amazon Linux 2023, which has a package of Python 3.14.
@@ -58,6 +59,7 @@ ACCESS: Final = Access(
         Rows(actions=("Query",), partitions=(DRIFT, EVALUATIONS)),
         # The receipts and refusals of a run's clients.
         Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
+        RECORDS_CHANGES,
     ),
 )
 #: cdk-nag's rule -> why the instance breaks it: it is in no VPC, and has direct access to the internet.

@@ -142,10 +142,10 @@ def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, pla
 
     open_tab(tab, "Changes")
     changes = tab.get_by_role("table", name="Changes").get_by_role("row")
-    expect(changes.nth(1)).to_contain_text(re.compile(f"{site.operator}.*Revoke site.*site: north.*done"))
-    expect(changes.nth(2)).to_contain_text("Suspend site")
+    expect(changes.nth(1)).to_contain_text(re.compile(f"Revoked the site north\\..*{site.operator}"))
+    expect(changes.nth(2)).to_contain_text("Suspended the site north.")
     assert Looking("desktop").at("changes", tab) == []
     shown = Shell(player.cloud.data_dir).run("users", "changes", "--last", "1").stdout
-    assert re.search(rf"{site.operator} \(person\) +RevokeSite +site=north +done", shown)
+    assert re.search(rf"{site.operator} \(person\) +Revoked the site north\.", shown)
     checked = Shell(player.cloud.data_dir).run("doctor").stdout
     assert re.search(f"warn  operators: no second factor: .*{site.operator}", checked)

@@ -240,14 +240,15 @@ def test_three_devices_from_a_code_to_a_schedule(site: Site, see: Open, operator
     rounds = tab.get_by_role("table", name="Rounds")
     expect(rounds.get_by_role("rowheader")).to_have_text([re.compile("Run 2, "), re.compile("Run 1, ")])
     expect(rounds.locator("td[data-title='Updates counted']")).to_have_text(["4", "2"])
-    expect(tab.locator("td[data-title=What]")).to_have_text(["Rename device", "Enrol device"])
+    history = [re.compile(rf"^Renamed the device \S+ to {name}\.$"), re.compile(r"^Enrolled the device \S+\.$")]
+    expect(tab.locator("td[data-title=What]")).to_have_text(history)
     look_at("loop-device", tab)
     for page in (f"tasks/{TASK}", "overview"):
         tab.goto(f"{site.url}/#{page}")
         expect(tab.locator(".attention:visible")).to_contain_text(f"Device {name}It is absent")
         look_at(f"loop-absent-{page.split('/')[0]}", tab)
     tab.goto(f"{site.url}/#changes")
-    expect(tab.locator("#at-changes").get_by_role("link", name=re.compile("^Run 2, "))).to_be_visible()
+    expect(tab.locator("#at-changes").get_by_role("link", name="Run 2", exact=True).first).to_be_visible()
     look_at("loop-changes", tab)
     tab.goto(f"{site.url}/#tasks/{TASK}/versions")
     expect(figure(tab, "devices")).to_contain_text("version 2offered")
@@ -255,6 +256,6 @@ def test_three_devices_from_a_code_to_a_schedule(site: Site, see: Open, operator
     tab.evaluate("document.dispatchEvent(new Event('visibilitychange'))")  # as when the user returns to the tab
     expect(figure(tab, "devices")).to_contain_text("version 1offered")
     recorded = {
-        one["action"] for one in Shell(site.api.cloud.data_dir).json("users", "changes", "--last", "8")["changes"]
+        one["action"] for one in Shell(site.api.cloud.data_dir).json("users", "changes", "--last", "15")["changes"]
     }
     assert {"SetSchedule", "SetScheduleStages", "PauseSchedule", "ResumeSchedule", "CompareVersions"} <= recorded

@@ -72,10 +72,11 @@ SITE = {
     "refusals": [{"run_id": NAME, "round": 1, "at": TIME, "reason": NAME}],
 }
 CHANGE = {
-    **dict.fromkeys(("id", "who", "action", "error"), NAME),
+    **dict.fromkeys(("id", "who", "action", "error", "task", "sentence"), NAME),
     "at": TIME,
     "kind": "person",
     "details": {NAME: NAME},
+    "subjects": [{"kind": kind, "id": NAME, "name": NAME} for kind in ("task", "run", "device")],
     "result": "refused",
 }
 TRAINING = {
@@ -200,7 +201,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
         "trainings": "table[aria-label='Central trainings'] tbody",
         f"trainings/{PART}": "#training-status",
         "sites": "#at-sites td[data-title=Software]",
-        "changes": "#at-changes td[data-title=Details]",
+        "changes": "#at-changes td[data-title=What]",
         "models": "#at-task .card:has(td[data-title=Result])",
     }.items():
         tab.goto(f"{site.url}/#{link}")

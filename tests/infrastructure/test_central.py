@@ -112,6 +112,7 @@ def test_the_function_of_schedules_starts_trainings_and_writes_only_its_own_rows
         "ATTEMPT-TOTALS",
         "APPOINTMENTS",
         "ATTENTION",
+        "CHANGES",
         "${TrainingCentralTraining}",
     }
     assert all(line.endswith(".json") for line in found if line.startswith("s3:"))

@@ -472,7 +472,7 @@ GRANTS = {
         f"states:DescribeExecution {EXECUTIONS.replace('TrainingFederatedTraining.Name', 'PromotionMachine.Name')}",
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
-    "ListChanges": rows("Query", "CHANGES"),
+    "ListChanges": rows("Query", "CHANGES") | rows("BatchGetItem", "RUN-INDEX", "DEVICES"),
     # It cannot read a code, change a device, or sign.
     "InviteToFleet": {
         *reads("Data", *INDEX),
@@ -496,7 +496,9 @@ def properties(assembly: Assembly, kind: str) -> dict[str, Any]:
 def expected(route: str, of_its_own: set[str]) -> set[str]:
     logs = f"${{{route}FunctionLogs.Arn}}"
     always = {f"logs:CreateLogStream {logs}", f"logs:PutLogEvents {logs}"}
-    always |= rows("PutItem", "CHANGES") if route in RECORDING else set()
+    # These four record what the deployment changes by itself.
+    if route in RECORDING | {"AddDeviceReport", "ServeVersion", "WatchFleet", "RunSchedules"}:
+        always |= rows("PutItem", "CHANGES")
     if route in UNTRACED:
         return of_its_own | always
     return of_its_own | always | {"xray:PutTraceSegments *", "xray:PutTelemetryRecords *"}

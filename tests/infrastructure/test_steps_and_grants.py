@@ -37,6 +37,7 @@ from edgetrain.contracts import (
     Manifest,
     PromoteResultRequest,
     PublishModelRequest,
+    Refusal,
     RoundRequest,
     RunRecord,
     SealRoundRequest,
@@ -50,9 +51,10 @@ from edgetrain.contracts import (
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.deployment.constructs.rounds import CLIENT_ROLES, STATES
-from edgetrain.errors import ModelNotFound, QuorumNotReached
+from edgetrain.errors import ModelNotFound, QuorumNotReached, UpdateMalformed
 from edgetrain.federated.protocol.features import CODE, METRICS
 from edgetrain.federated.sums.tallies import pack_tally
+from edgetrain.limits import REFUSED_IN_ROW
 from edgetrain.models.runtime.metrics.tallies import tally_size
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.get_site_work import get_site_work
@@ -61,7 +63,7 @@ from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.comparison.evidence import read_live_terms
 from edgetrain.server.comparison.on_test_set import fetch_files
 from edgetrain.server.rounds.aggregate_tile import aggregate_tile
-from edgetrain.server.rounds.close_round import close_round
+from edgetrain.server.rounds.close_round import _record_device_outcomes, close_round
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.fail_run import fail_run
 from edgetrain.server.rounds.invite_devices import invite_devices
@@ -77,6 +79,7 @@ from edgetrain.server.rounds.training_counts import find_training_counts, record
 from edgetrain.server.rounds.write_report import write_report
 from edgetrain.server.state.base_weights import plan_stored_carry
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.comparisons import record_comparison
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.fleet.devices import DynamoDevices
@@ -259,6 +262,7 @@ def stores(s3: Any, dynamodb: Any) -> RoundStores:
         tickets=DynamoTickets(dynamodb, "ledger"),
         sites=SiteStore(TableRows(dynamodb, "ledger")),
         devices=DynamoDevices(TableRows(dynamodb, "ledger")),
+        changes=ChangeStore(TableRows(dynamodb, "ledger")),
     )
 
 
@@ -375,6 +379,16 @@ def play(watched: Watched) -> None:
     with watched.calls.of("SealRound"), pytest.raises(QuorumNotReached):  # it looks for the devices' causes
         seal_round(watched.stores, SealRoundRequest(run_id="declined", round=1))
     miss_a_device(watched)
+    suspend_a_device(watched)
+
+
+def suspend_a_device(watched: Watched) -> None:
+    """Record how a round suspends a device whose update is refused once too often."""
+    row = CheckIn(client="d-bad", kind="device", availability={"examples": 1}, seen_at=watched.now)
+    watched.stores.tickets.check_in("toy", "d-bad", lambda _: row.model_copy(update={"refused": REFUSED_IN_ROW - 1}))
+    refusal = Refusal.of(RUN, 2, UpdateMalformed("it is no update", client="d-bad"), "device")
+    closed = watched.closed(2).model_copy(update={"refused": (refusal,)})
+    twice(watched, "CloseRound", partial(_record_device_outcomes, watched.stores, RUN, closed))
 
 
 def miss_a_device(watched: Watched) -> None:
@@ -402,7 +416,7 @@ def miss_a_device(watched: Watched) -> None:
 
 
 def promote(watched: Watched) -> None:
-    promotions = Promotions(watched.stores.models.client, "models", sleep=lambda _: None)  # type: ignore[attr-defined, arg-type]
+    promotions = Promotions(watched.stores.models.client, "models", lambda _: None, watched.stores.changes)  # type: ignore[attr-defined, arg-type]
     with pytest.MonkeyPatch.context() as patch:
         as_if_frozen(patch)
         request = PromoteResultRequest(run_id=RUN, version=watched.stores.state_table.run(RUN).model_version)

@@ -6,7 +6,6 @@ The group (`cli/groups.py`) fills in two parameters of each command: `deployment
 cloud, and `as_json` is the option `--json`. A command's docstring is its help text.
 """
 
-import re
 import sys
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -173,15 +172,13 @@ def changes(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Show who has changed or downloaded what through the API or the console, newest first.
-    Commands are not in this record.
-    """
+    """Show who has changed or downloaded what, and what the deployment has done by itself, newest first."""
     record = deployment.users.changes(last or None)
     if as_json:
         console.emit(record)
         return
     if not record.changes:
-        console.note("Nothing has been changed through the API or the console yet.")
+        console.note("Nothing has been changed yet.")
         return
     has_scripts = any(change.kind == "script" for change in record.changes)
     # The record names a script by its client id, which is replaced by the machine user's name if that still exists.
@@ -191,13 +188,11 @@ def changes(
             # `at` is in ISO 8601, and is cut after the seconds.
             change.at[:19].replace("T", " "),
             f"{scripts.get(change.who, change.who)} ({change.kind})",
-            change.action,
-            " ".join(f"{name}={_quoted(value)}" for name, value in change.details.items()),
-            change.result if change.error is None else f"{change.result}: {change.error}",
+            change.sentence,
         )
         for change in record.changes
     ]
-    console.table(("time (UTC)", "who", "action", "details", "result"), rows)
+    console.table(("time (UTC)", "who", "what"), rows)
     if record.next is not None:
         console.note("There are earlier changes: `--last 0` shows all.")
 
@@ -231,11 +226,6 @@ def _show_access(account: "InvitedDocument | ResetDocument", *, as_json: bool) -
         console.result(f"{account.name} can sign in at {account.web}/")
     else:
         console.result(f"{account.name} can sign in at {account.web}/ with the password {account.password}")
-
-
-def _quoted(value: str) -> str:
-    """Quote a value that a caller has sent, unless it is one plain word: it must not look like other fields or rows."""
-    return value if re.fullmatch(r"[\w.:-]+", value, re.ASCII) else ascii(value)
 
 
 def _kind(person: "PersonDocument") -> str:

@@ -92,6 +92,7 @@ from edgetrain.deployment.constructs.update_expiry import UpdateExpiry
 from edgetrain.deployment.naming import RELEASE_OUTPUT
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
+from edgetrain.server.api.routes.base import RECORDS_CHANGES
 
 #: Lambda's CPU share is proportional to the memory. This much gives one whole vCPU.
 ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
@@ -247,7 +248,7 @@ STATES: Final[dict[str, StateSpec]] = {
                 writes_parts=(GLOBALS, STATE),
             ),
             models=Objects(reads=(PROGRAMS, STRATEGIES)),
-            state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(CHECK_INS,)),),
+            state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(CHECK_INS,)), RECORDS_CHANGES),
         ),
         memory_mb=ONE_VCPU_MB,
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,

@@ -1,7 +1,7 @@
 """The functions of a state machine's states: a specification for each, and the functions that are created from them."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
@@ -10,11 +10,13 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain.common.grants import Access
+from edgetrain.common.key_patterns import SERVED
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.network import Network
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
+from edgetrain.server.api.routes.base import RECORDS_CHANGES
 
 # The memory of a function whose specification asks for no other size.
 SMALL_MB: Final = 512
@@ -41,6 +43,13 @@ class StateSpec:
     writes_model_files: bool = False
     reads_quota: bool = False
     environment: Mapping[str, str] = field(default_factory=dict)
+
+
+def _add_recording(access: Access) -> Access:
+    """Let each step that may replace the live version add that to the record of changes."""
+    if SERVED not in access.models.writes:
+        return access
+    return replace(access, state_table=(*access.state_table, RECORDS_CHANGES))
 
 
 def create_state_functions(
@@ -89,7 +98,7 @@ def create_state_functions(
             name=state,
             target=target,
             layers=choose_layers(spec),
-            access=spec.access,
+            access=_add_recording(spec.access),
             storage=storage,
             environment={**stores, **spec.environment},
             memory_mb=spec.memory_mb,

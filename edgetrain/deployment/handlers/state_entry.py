@@ -41,6 +41,7 @@ from edgetrain.errors import KeyUnusable
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
@@ -98,8 +99,9 @@ def runs_and_state_table(environment: Mapping[str, str] = os.environ) -> tuple[S
 
 def promotions(environment: Mapping[str, str] = os.environ) -> Promotions:
     """Return the object that promotes versions, by writing a task's pointer to its live version in ModelsBucket."""
-    (bucket,) = named(environment, "MODELS_BUCKET")
-    return Promotions(s3=client("s3", PATIENT), bucket=bucket)
+    bucket, table = named(environment, "MODELS_BUCKET", "LEDGER_TABLE")
+    changes = ChangeStore(TableRows(client("dynamodb", PATIENT), table))
+    return Promotions(s3=client("s3", PATIENT), bucket=bucket, changes=changes)
 
 
 def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
@@ -199,6 +201,7 @@ def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
         measures=MEASURES,
         sites=SiteStore(TableRows(dynamodb, table)),
         devices=DynamoDevices(TableRows(dynamodb, table)),
+        changes=ChangeStore(TableRows(dynamodb, table)),
         architecture=this_architecture(),
     )
 

@@ -15,6 +15,7 @@ from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import Outputs, read_outputs, require
 from edgetrain.server.state.central.feedback import FeedbackStore
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets, TicketStore
@@ -57,6 +58,8 @@ class Federation:
     devices: DeviceStore | None = None
     #: Corrected images, which a simulation lacks.
     feedback: FeedbackStore | None = None
+    #: The record of changes, which a simulation lacks.
+    changes: ChangeStore | None = None
 
 
 @dataclass(frozen=True)
@@ -107,6 +110,7 @@ def connect(connection: Connection) -> Federation:
         is_local=connection.is_local,
         concurrency_quota=lambda: concurrency_quota(connection.client("lambda")),
         sites=SiteStore(rows),
+        changes=ChangeStore(rows),
         devices=DynamoDevices(rows),
         enrolled=DynamoDevices(rows).enrolled,
         feedback=FeedbackStore(dynamodb, outputs.ledger_table, data),

@@ -27,6 +27,7 @@ from edgetrain.sdk.fleet.documents import (
     RevokedDocument,
 )
 from edgetrain.sdk.fleet.whole_fleets import is_fleet, refuse_fleet
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.removals import format_time, revoke_device
 from edgetrain.server.state.fleet.renaming import rename_device
@@ -87,8 +88,10 @@ def revoke(devices: DeviceStore, named: str, now: datetime) -> RevokedDocument:
     # Nothing has enrolled under this name, so only its code can be cancelled. It may be a fleet's code.
     if not is_enrolled and is_id(named) and devices.codes.has_unused(named, timestamp, is_site=False):
         devices.codes.cancel(named, timestamp, is_site=False)
+        note(is_only_code=True)
         return RevokedDocument(devices=(), fleet=named if is_fleet(devices, named) else None)
     revoked = [revoke_device(devices, row, timestamp) for row in _require_enrolled(devices, named)]
+    note(device=revoked[0].device, name=revoked[0].name)
     return RevokedDocument(devices=tuple(row.device for row in revoked), fleet=revoked[0].fleet)
 
 
@@ -111,6 +114,7 @@ def suspend(devices: DeviceStore, named: str, now: datetime) -> None:
     """
     for row in _require_enrolled(devices, named):
         devices.suspend(row.device, now.astimezone(UTC).isoformat(timespec="seconds"))
+        note(device=row.device, name=row.name)
 
 
 def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:

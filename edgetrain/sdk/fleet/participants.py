@@ -17,6 +17,7 @@ from edgetrain.ids import is_id
 from edgetrain.sdk.fleet.devices import find_devices
 from edgetrain.sdk.fleet.documents import ClientDocument, ClientsDocument, RestoredDocument
 from edgetrain.sdk.fleet.whole_fleets import refuse_fleet
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.suspensions import restore_client
 from edgetrain.server.state.fleet.tickets import TicketStore
@@ -68,6 +69,7 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
         # This raises a more helpful error if the name is a fleet's.
         refuse_fleet(devices, named)
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")
+    note(**({"device": enrolled[0].device, "name": enrolled[0].name} if enrolled else {"client": named}))
     # Suspending with None lifts an operator's suspension. `restore_client` lifts the automatic ones, and returns the
     # tasks in which there was one.
     by_operator = [devices.suspend(row.device, None).device for row in enrolled if row.suspended_at is not None]

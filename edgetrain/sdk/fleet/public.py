@@ -11,6 +11,7 @@ commands.
 """
 
 from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -63,7 +64,8 @@ class Devices:
         publisher, fleet = connect_publisher(self._session.connection)
         api = read_outputs(self._session.connection).get("ApiUrl")
         # The publisher has the key that signs versions. `fleet` is the store of all devices, not one named fleet.
-        return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
+        with self._session.record("InviteDevice", name=name, count=count):
+            return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
         """Return the `devices` with their last reports.
@@ -88,7 +90,8 @@ class Devices:
         """
         from edgetrain.sdk.fleet import devices
 
-        devices.rename(self._fleet(), device, name, datetime.now(UTC))
+        with self._session.record("RenameDevice", name=name):
+            devices.rename(self._fleet(), device, name, datetime.now(UTC))
 
     def revoke(self, device: str, *, fleet: bool = False) -> "RevokedDocument":
         """Refuse a device from the next minute on, and cancel the codes of its name and of its fleet.
@@ -99,7 +102,8 @@ class Devices:
         """
         from edgetrain.sdk.fleet import devices, whole_fleets
 
-        return (whole_fleets.revoke_fleet if fleet else devices.revoke)(self._fleet(), device, datetime.now(UTC))
+        with self._record("Revoke", device, is_fleet=fleet):
+            return (whole_fleets.revoke_fleet if fleet else devices.revoke)(self._fleet(), device, datetime.now(UTC))
 
     def suspend(self, device: str, *, fleet: bool = False) -> None:
         """Keep a device from training and from sending images until `restore`. It still gets models.
@@ -110,7 +114,8 @@ class Devices:
         """
         from edgetrain.sdk.fleet import devices, whole_fleets
 
-        (whole_fleets.suspend_fleet if fleet else devices.suspend)(self._fleet(), device, datetime.now(UTC))
+        with self._record("Suspend", device, is_fleet=fleet):
+            (whole_fleets.suspend_fleet if fleet else devices.suspend)(self._fleet(), device, datetime.now(UTC))
 
     def clients(self, task: str | None = None) -> "ClientsDocument":
         """Return the devices and browsers that have asked for work, with the counts of their updates.
@@ -133,7 +138,14 @@ class Devices:
         """
         from edgetrain.sdk.fleet import participants, whole_fleets
 
-        return (whole_fleets.restore_fleet if fleet else participants.restore)(*self._registry(task), client)
+        with self._record("Resume", client, is_fleet=fleet):
+            return (whole_fleets.restore_fleet if fleet else participants.restore)(*self._registry(task), client)
+
+    def _record(self, verb: str, named: str, *, is_fleet: bool) -> AbstractContextManager[None]:
+        """Return the context that records a change of a device or of a fleet, under the name of the API's route."""
+        if is_fleet:
+            return self._session.record(f"{verb}Fleet", fleet=named)
+        return self._session.record(f"{verb}Device", name=named)
 
     def _fleet(self) -> "DeviceStore":
         """Return the store of all devices."""

@@ -400,7 +400,8 @@ class Models:
         _require_passing(manifest, decision)
         audience = describe_api_audience(apply_lapse(manifest, models.get))
         warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, models.get))
-        promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
+        with session.record("PromoteVersion", task=manifest.task, version=manifest.version, force=force):
+            promoted = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
         interface = read_served_interface(
             read_served_description(models, manifest.task, promoted.version), promoted.version, models.get
         )
@@ -479,7 +480,9 @@ class Models:
         current = rollouts.devices.rollout(manifest.task)
         _require_passing(manifest, decide_rollout(rollouts.models, current, manifest, comparison, force=is_forced))
         _ask(confirm, self._compare(manifest, rollouts.find_on_trial(manifest)))
-        begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
+        wanted = {"percent": percent} if plan is None else {"stages": plan.percents}
+        with self._session.record("RollOutModel", task=manifest.task, version=manifest.version, force=force, **wanted):
+            begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
         if not follow:
             return begun
         ended = follow_stages(connection, rollouts.devices, begun, note)
@@ -494,7 +497,8 @@ class Models:
             task: The task's name or file.
         """
         name = self._session.resolve_task_name(task)
-        return self._report_remarks(self._rollouts().roll_back(name))
+        with self._session.record("RollBackModel", task=name):
+            return self._report_remarks(self._rollouts().roll_back(name))
 
     def _compare(self, new: "Manifest", in_use: "Manifest | None") -> "Comparison | None":
         """Compare a version with the one in use, and report the result unless the version is worse."""

@@ -33,11 +33,11 @@ from edgetrain.sdk.runs.inputs import WantedRun
 from edgetrain.sdk.runs.planning import describe_masks, site_needs
 from edgetrain.sdk.runs.public import Run
 from edgetrain.sdk.runs.reachable import check_reachable
+from edgetrain.sdk.runs.recorded import start_recorded
 from edgetrain.sdk.runs.task_devices import use_task_devices
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.server.comparison.measuring import read_result
 from edgetrain.server.state.live_version import require_live_version
-from edgetrain.server.state.starting import start_or_resume
 from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import ObjectStore, find_record, read_record
@@ -204,7 +204,7 @@ def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any
         *check_evaluation(session.federation, run_input),
     ):
         session.reporter.note(sentence)
-    run = Run(session, start_or_resume(session.federation, run_input))
+    run = Run(session, start_recorded(session, run_input))
     session.reporter.note(f"Run {run.run_id} measures {manifest.task} version {manifest.version}.")
     # This waits until the run has ended, and keeps only its last state.
     *_, progress = run.follow()

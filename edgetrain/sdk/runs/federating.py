@@ -25,11 +25,11 @@ from edgetrain.sdk.runs.inputs import WantedRun, compose
 from edgetrain.sdk.runs.planning import describe_masks, describe_resumption, describe_start, plan, site_needs
 from edgetrain.sdk.runs.public import Run
 from edgetrain.sdk.runs.reachable import check_reachable
+from edgetrain.sdk.runs.recorded import start_recorded
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.runs.task_devices import use_task_devices
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
-from edgetrain.server.state.starting import start_or_resume
 from edgetrain.server.state.trained_tasks import is_trained
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.run_options import RunOptions
@@ -102,4 +102,4 @@ def check_and_start(
     # Only a new run is asked about a change of interface: the input of an existing one is fixed.
     if wanted.parsed.promote and (run_id is None or federation.runs.find(keys.run_record(run_id)) is None):
         run_input = announce_change(federation, run_input, confirm, session.reporter.note)
-    return Run(session, start_or_resume(federation, run_input), wanted.task)
+    return Run(session, start_recorded(session, run_input), wanted.task)

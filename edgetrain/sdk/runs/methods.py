@@ -248,7 +248,8 @@ class RunMethods:
         note_model(session.federation, name, session.reporter.note)
         # An interface is what a model takes and answers. If it would change, this calls `confirm`.
         training_input = announce_change(session.federation, {**settings, "task": name}, confirm, session.reporter.note)
-        return Training(session, trainings, start_training(trainings, training_input))
+        with session.record("StartTraining", task=name, base_version=training_input.get("base_version")):
+            return Training(session, trainings, start_training(trainings, training_input))
 
     def training(self, training_id: str) -> Training:
         """Return a central training that was started before, in any way.

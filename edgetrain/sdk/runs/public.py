@@ -114,9 +114,9 @@ class Run:
         Raises:
             UsageError: It has failed, or was stopped before.
         """
-        from edgetrain.sdk.runs.records import stop_run
+        from edgetrain.sdk.runs.recorded import stop_recorded
 
-        return stop_run(self._session.federation, self.run_id)
+        return stop_recorded(self._session, self.run_id)
 
     def resume(self, rounds: int | None = None, *, secure_aggregation: bool | None = None) -> "Run":
         """Continue the run after its last finished step.
@@ -126,11 +126,11 @@ class Run:
             secure_aggregation: False lets a learner's run that began without masks continue on devices or sites.
         """
         from edgetrain.sdk.runs.planning import describe_resumption
-        from edgetrain.server.state.starting import resume_run
+        from edgetrain.sdk.runs.recorded import resume_recorded
 
         for sentence in describe_resumption(self._session.federation, self.run_id):
             self._session.reporter.note(sentence)
-        started = resume_run(self._session.federation, self.run_id, rounds, secure_aggregation)
+        started = resume_recorded(self._session, self.run_id, rounds, secure_aggregation)
         return Run(self._session, started, self._task)
 
     def _result(self) -> "Result":

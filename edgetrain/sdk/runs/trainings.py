@@ -27,6 +27,7 @@ from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
 from edgetrain.sdk.runs.records import failure
 from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.storage.executions import Execution, Executions, StepFunctionsExecutions
@@ -96,6 +97,7 @@ def start_training(
     checked = parse_as(TrainingInput, wanted)
     stamp = (now or datetime.now(UTC)).strftime("%Y%m%d-%H%M%S")
     training_id = checked.training_id or f"{checked.task[:TASK_CHARACTERS]}-{stamp}-{secrets.token_hex(4)}"
+    note(training=training_id)
     arn = trainings.executions.start(training_id, json.dumps(wanted))
     if arn is None:
         raise RunInputDiffers(f"training {training_id!r} exists already: expected another id")

@@ -69,14 +69,17 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     store = connect_schedules(session)
     now = format_time(datetime.now(UTC))
     name = choose_schedule(store, task, is_evaluation=is_evaluation)
-    # `asked_at` is a further due time. It is not set if an attempt is in progress, or has been asked for already.
-    schedule = change_schedule(store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now})
-    for one in store.schedules(task):
-        # This includes the schedule of `-c retrain`. Setting a schedule again ends its pause, but that one cannot be
-        # set by a command.
-        if one.is_paused and one.purpose == schedule.purpose:
-            # Pausing with None ends the pause.
-            update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
+    with session.record("RunSchedule", task=task):
+        # `asked_at` is a further due time. It is not set if an attempt is in progress, or has been asked for already.
+        schedule = change_schedule(
+            store, task, name, lambda row: {} if row.current or row.asked_at else {"asked_at": now}
+        )
+        for one in store.schedules(task):
+            # This includes the schedule of `-c retrain`. Setting a schedule again ends its pause, but that one cannot
+            # be set by a command.
+            if one.is_paused and one.purpose == schedule.purpose:
+                # Pausing with None ends the pause.
+                update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
     noted = set[str]()
     while True:
@@ -104,7 +107,8 @@ def set_pause(session: Session, task: str, *, is_evaluation: bool, is_paused: bo
     """Pause or resume a task's schedule. `is_evaluation` chooses the one that only measures."""
     store = connect_schedules(session)
     change = pause_schedule if is_paused else resume_schedule
-    return change(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), datetime.now(UTC))
+    with session.record("PauseSchedule" if is_paused else "ResumeSchedule", task=task):
+        return change(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), datetime.now(UTC))
 
 
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
@@ -118,7 +122,8 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
             raise UsageError(f"the schedule of task {task!r} is the deployment's setting: deploy without `-c retrain`")
         return {"is_removed": True, "rollout": None}
 
-    schedule = change_schedule(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), mark_removed)
+    with session.record("RemoveSchedule", task=task):
+        schedule = change_schedule(store, task, choose_schedule(store, task, is_evaluation=is_evaluation), mark_removed)
     # The schedule has no `rollout` now, so this withdraws its permission to roll out.
     allow_rollouts(session.federation.models, schedule)
     # With an attempt in progress, the row stays until a tick has charged that attempt's cost.

@@ -80,8 +80,9 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
     schedule = make_schedule(session.federation, terms, attempt_input, wanted.rollout, is_central=wanted.is_central)
     # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that, anything
     # that can write the table could get roll-outs signed.
-    allow_rollouts(session.federation.models, schedule)
-    return store_schedule(connect_schedules(session), schedule, terms)
+    with session.record("SetSchedule", task=schedule.task, schedule=schedule.name):
+        allow_rollouts(session.federation.models, schedule)
+        return store_schedule(connect_schedules(session), schedule, terms)
 
 
 def _check_deployment(session: Session, wanted: WantedSchedule) -> Mapping[str, str]:

@@ -103,7 +103,8 @@ def invite(
         operator=connection.account,
         api=api,
     )
-    return invitations.invite(name, number, invited, now, epsilon)
+    with session.record("InviteSite", name=name, tasks=tuple(invited)):
+        return invitations.invite(name, number, invited, now, epsilon)
 
 
 def name_to_be(typed: str) -> str:

@@ -139,10 +139,12 @@ class Sites:
             codes = connect_publisher(self._session.connection)[1].codes
             if not is_id(name) or not codes.has_unused(name, time.time(), is_site=True):
                 raise
-            codes.cancel(name, time.time(), is_site=True)
+            with self._session.record("RevokeSite", site=name, is_only_code=True):
+                codes.cancel(name, time.time(), is_site=True)
             self._session.reporter.note(f"Site {name} had not joined: its invitation is cancelled.")
         else:
-            revoke_site(*found, time.time())
+            with self._session.record("RevokeSite", site=name):
+                revoke_site(*found, time.time())
 
     def suspend(self, name: str) -> None:
         """Give a site no work until `restore`.
@@ -157,7 +159,9 @@ class Sites:
         """
         from edgetrain.server.state.fleet.suspensions import suspend_site
 
-        suspend_site(*self._find(name), datetime.now(UTC).isoformat(timespec="seconds"))
+        found = self._find(name)
+        with self._session.record("SuspendSite", site=name):
+            suspend_site(*found, datetime.now(UTC).isoformat(timespec="seconds"))
 
     def restore(self, name: str) -> None:
         """Lift a site's suspension.
@@ -170,8 +174,10 @@ class Sites:
         """
         from edgetrain.server.state.fleet.suspensions import suspend_site
 
-        # The last argument is the time of the suspension, and None lifts it.
-        suspend_site(*self._find(name), None)
+        found = self._find(name)
+        with self._session.record("ResumeSite", site=name):
+            # The last argument is the time of the suspension, and None lifts it.
+            suspend_site(*found, None)
 
     def _find(self, name: str) -> "tuple[SiteStore, DeviceStore, WaitingTasks, SiteRow]":
         """Return the first arguments of `suspend_site` and `revoke_site` for a site, or raise `SiteInvalid`."""

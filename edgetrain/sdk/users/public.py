@@ -148,7 +148,7 @@ class Users:
         remove(self._sign_in, name)
 
     def changes(self, last: int | None = None) -> "ChangesDocument":
-        """Return who has changed what through the API or the console, newest first.
+        """Return who has changed what, newest first. Each change has a `sentence`.
 
         Args:
             last: The number of changes to return. Default: all.

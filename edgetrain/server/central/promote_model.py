@@ -20,6 +20,7 @@ from edgetrain.server.central.ending import end_training
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints, no_endpoint
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.storage.base import find_record, read_record, write_record
 
 
@@ -71,7 +72,8 @@ def promote_model(
     except PromotionFailed as error:
         return began.model_copy(update={"state": "REJECTED", "why": str(error)})
     # The pointer is moved only if its content is still `before`. A retry that finds this version live succeeds.
-    promotions.point(manifest, stores.models, began.before)
+    with caused_by("training", training=request.training_id):
+        promotions.point(manifest, stores.models, began.before)
     return _promoted(stores, began, clock, verdict_on(manifest))
 
 

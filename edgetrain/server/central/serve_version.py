@@ -10,6 +10,7 @@ from edgetrain.contracts import Manifest, VersionPromotion
 from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.storage.base import ObjectStore, read_record
 
 
@@ -30,6 +31,7 @@ def serve_version(
         # was published, and are then missing from its manifest.
         promotions.test(endpoints, add_attached_onnx(manifest, models.get))
     # This writes the pointer only if its content is still `before`, as at the start of the promotion. It then waits
-    # until the containers' cached copies have expired.
-    promotions.point(manifest, models, request.before)
+    # until the containers' cached copies have expired. Only a schedule names no endpoint.
+    with caused_by("request" if request.endpoint else "schedule"):
+        promotions.point(manifest, models, request.before)
     return request.model_copy(update={"is_live": True})

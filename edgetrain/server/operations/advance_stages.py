@@ -26,6 +26,7 @@ from edgetrain.federated.fleet.stages import advance_rollout, is_check_due
 from edgetrain.server.operations.allowance import Allowance, take_sample
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.signals import read_reference
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.task_devices import DeviceSample
 from edgetrain.storage.base import ObjectStore
@@ -57,7 +58,7 @@ def advance_stages(
     failures = Failures()
     for rollout, stages in ALLOWANCE.take_shuffled(due):
         task = rollout.ordered.task
-        with failures.collect(task):
+        with failures.collect(task), caused_by("stage"):
             evidence = _read_evidence(devices, models, rollout, now.timestamp())
             judged = advance_rollout(rollout, stages, evidence, now)
             if _store_judgement(devices, rollout, judged) and judged.state == "HALTED":

@@ -35,7 +35,10 @@ WATCHING: Final = (
     # `DYNAMO_REPORTERS_PROGRESS` is the whole key of a row, so `[0]` is its partition.
     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),
     Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
-    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS)),
+    Rows(
+        actions=("PutItem",),
+        partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS, row_keys.DYNAMO_CHANGES),
+    ),
     Rows(actions=("DeleteItem",), partitions=(*QUEUES, row_keys.DYNAMO_ATTENTION)),
     Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES, patterns.WATCHES)),
     # The findings that WatchFleet has announced already, and the progress of its pass over all devices.
@@ -50,6 +53,7 @@ SCHEDULING: Final = (
     Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
     Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
+    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,)),
 )
 #: A run's first record, and the metrics of its rounds: those measured in the cloud, and those that clients reported.
 RUN_RECORDS: Final = (patterns.RUN, patterns.EVALUATED, patterns.REPORTED)

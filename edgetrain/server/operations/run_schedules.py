@@ -39,6 +39,7 @@ from edgetrain.server.operations.schedules.planning import make_attempt, plan_at
 from edgetrain.server.operations.schedules.releasing import is_served, promote_version, roll_out_version
 from edgetrain.server.operations.schedules.services import CentralServices, RetrainingStores, Services
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.schedule_attention import update_attention
 
@@ -62,7 +63,7 @@ def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -
             if _mirror_setting(services, schedules, event.get("time"), now):
                 schedules = services.stores.schedules.schedules()
     for schedule in ALLOWANCE.take_shuffled(schedules):
-        with failures.collect(schedule.task):
+        with failures.collect(schedule.task), caused_by("schedule"):
             _run_schedule(services, schedule, now)
     failures.raise_first()
 

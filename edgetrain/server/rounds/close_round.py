@@ -64,6 +64,7 @@ from edgetrain.server.rounds.private_round import (
 )
 from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_group, require_quorum
 from edgetrain.server.rounds.training_counts import has_training_counts, record_training_counts
+from edgetrain.server.state.change_effects import change_and_record, compare_check_ins
 from edgetrain.server.state.run_history import last_updates, read_run_record
 from edgetrain.server.state.strategy_code import read_strategy_code
 from edgetrain.storage.base import ObjectWriter, open_verified, read_digested, read_record, write_record
@@ -374,7 +375,9 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
                 _apply_round_outcome, round_id, outcomes[client], closed_at, updates.get(client, {})
             )
             # `check_in` passes the stored row to the function, or None if the row has expired since it was read.
-            stores.tickets.check_in(run.task, client, lambda row: apply_outcome(remember_run(row or known)))
+            write = partial(stores.tickets.check_in, run.task, client)
+            compare = partial(compare_check_ins, run.task, run_id if run.input.privacy is None else None)
+            change_and_record(stores.changes, write, lambda row: apply_outcome(remember_run(row or known)), compare)
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         list(pool.map(record_outcome, outcomes))  # `list` makes an error in a thread reach the caller

@@ -29,6 +29,7 @@ from edgetrain.server.comparison.on_test_set import fetch_files
 from edgetrain.server.rounds.shared import RoundStores, read_test_set
 from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_history import read_index_of, read_run_record
 from edgetrain.server.state.version_interfaces import find_change
@@ -96,7 +97,8 @@ def _promote_if_good_enough(
     promotion = _judge_version(stores, run, manifest, request.failed_evaluation)
     if isinstance(promotion, RunPromotion) and promotion.is_promoted:
         try:
-            promotions.point(manifest, stores.models, before)
+            with caused_by("run", run=run.run_id):
+                promotions.point(manifest, stores.models, before)
         except PromotionFailed as failure:
             # The pointer has changed since it was read. A retry compares the version with the new live one.
             raise TransientError(str(failure)) from failure

@@ -32,6 +32,7 @@ from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.refusal_groups import group_by_cause
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import TicketStore
@@ -62,6 +63,8 @@ class RoundStores:
     #: The stores of sites and of devices, if the step has access to them.
     sites: SiteStore | None = None
     devices: DeviceStore | None = None
+    #: The record of changes, which a simulation lacks.
+    changes: ChangeStore | None = None
     #: Whether the steps run in the user's own process, where a task's trainer may run, too.
     is_simulated: bool = False
     #: The processor of the function that runs the step.

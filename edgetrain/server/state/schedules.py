@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 from itertools import groupby
 from typing import Any, Final
 
@@ -25,6 +26,8 @@ from edgetrain.contracts import RunInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.server.state.attempts import MAX_SHOWN_ATTEMPTS, AttemptStore, TaskTotals
+from edgetrain.server.state.change_effects import change_and_record, compare_schedules
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.rows import BODY, TableRows
 
@@ -75,7 +78,10 @@ class ScheduleStore:
 
     def change(self, task: str, name: str, change: Callable[[TaskSchedule | None], TaskSchedule]) -> TaskSchedule:
         """Replace a schedule by the result of `change`, as `TableRows.change` does."""
-        return self.rows.change(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_task_entry(task, name), TaskSchedule, change)
+        write = partial(
+            self.rows.change, row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_task_entry(task, name), TaskSchedule
+        )
+        return change_and_record(ChangeStore(self.rows), write, change, compare_schedules)
 
     def replace(self, schedule: TaskSchedule, **fields: Any) -> TaskSchedule | None:
         """Change fields of a schedule, and return the new row; None if it was changed or deleted since it was read."""

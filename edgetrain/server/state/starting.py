@@ -21,6 +21,7 @@ from edgetrain import keys
 from edgetrain.contracts import RunInput, RunRecord, RunRow
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, TransientError, UsageError
 from edgetrain.ids import is_id, name_execution, parse_execution_number
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.run_history import RunState, find_row, not_found, refuse_deleted_run, settled
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.server.validation.inputs import parse_input
@@ -168,8 +169,10 @@ def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
     """Join a run that is in progress, leave a complete one as it is, or start its next execution."""
     run_id = str(wanted.run_id)
     row = find_row(access.state_table, run_id)
+    note(is_resumed=True, task=wanted.task, promote=wanted.promote)
     if row is None:  # StartRun has not written it yet
         return _start(access, wanted, document)
+    note(rounds=wanted.rounds, previous_rounds=row.rounds)
     refuse_deleted_run(row, "resumed")
     # An aborted execution leaves RUNNING in the row, so `settled` also asks Step Functions.
     state = settled(access.state_table, access.executions.describe, row)

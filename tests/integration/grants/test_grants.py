@@ -16,9 +16,10 @@ from tests.helpers.cloud.session import say
 
 SAMPLE: Final = 3
 #: Permissions that other runs need (tests/infrastructure/test_steps_and_grants.py executes them):
-#: a resumed run with updates of devices, a round with abandoned parts of an upload,
+#: a round that suspends a client, a resumed run with updates of devices, a round with abandoned parts of an upload,
 #: and the report of a run whose last round was not closed.
 OF_OTHER_RUNS: Final = [
+    "CloseRoundFunctionRole: dynamodb:PutItem",
     "InviteDevicesFunctionRole: states:SendTaskSuccess",
     "SealRoundFunctionRole: s3:DeleteObjectVersion",
     "WriteReportFunctionRole: dynamodb:BatchGetItem",

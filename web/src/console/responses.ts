@@ -1084,15 +1084,25 @@ export const ScheduleStages = record({
 });
 export type ScheduleStages = Read<typeof ScheduleStages>;
 
+export const ChangeSubject = record({
+  kind: oneOf("task", "run", "device"),
+  id: anyText,
+  name: anyText,
+});
+export type ChangeSubject = Read<typeof ChangeSubject>;
+
 export const Change = record({
   id: anyText,
   at: anyText,
-  kind: oneOf("person", "script", "site", "device", "invited"),
+  kind: oneOf("person", "script", "site", "device", "invited", "command", "automatic"),
   who: anyText,
   action: anyText,
   details: mapOf(anyText),
   result: oneOf("done", "refused", "unknown"),
   error: optional(anyText),
+  task: optional(anyText),
+  sentence: anyText,
+  subjects: listOf(ChangeSubject),
 });
 export type Change = Read<typeof Change>;
 

@@ -20,6 +20,7 @@ from edgetrain.federated.fleet.health import summarize_report
 from edgetrain.federated.fleet.rollouts import count_chosen, find_lack, stands_still, upgrade_advice, version_for
 from edgetrain.server.api.callers import changing
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.fleet.devices import DeviceStore
 
 
@@ -67,6 +68,7 @@ def add_device_report(
     return Response(204, None, {"Cache-Control": NO_STORE})
 
 
+@caused_by("failures")
 def _count_failure(
     devices: DeviceStore, measures: Measures, current: Rollout, device: str, failure: VersionFailure, moment: datetime
 ) -> None:

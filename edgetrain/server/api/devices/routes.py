@@ -182,7 +182,12 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                     Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
                     Rows(
                         actions=("PutItem",),
-                        partitions=(row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_COUNTS, patterns.DEVICE_STATES),
+                        partitions=(
+                            row_keys.DYNAMO_REPORTS,
+                            row_keys.DYNAMO_COUNTS,
+                            patterns.DEVICE_STATES,
+                            row_keys.DYNAMO_CHANGES,  # for a halt
+                        ),
                     ),
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),
                     *READS_TASK_DEVICES,

@@ -194,6 +194,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("The status of the run", run_messages.StoppedRun)},
         ("not_an_admin", "run_not_found", *STORED),
         scopes=WATCHERS,
+        records=Records(reply=("status",)),
         function=Function(
             access=Access(state_table=(READS_RUN,)),
             variables=(MACHINE, STATE_TABLE),

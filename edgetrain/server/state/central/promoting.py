@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from edgetrain.contracts import Manifest, ServedPointer
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
 from edgetrain.storage.base import ObjectStore
 
@@ -51,4 +52,6 @@ def promote(
     refuse_deleted_version(models.get, manifest.task, manifest.version)  # the test may have taken minutes
     # This writes the pointer, and waits until the containers' cached copies of it have expired.
     promotions.point(manifest, models, before)
-    return Promoted(manifest.version, None if before is None else ServedPointer.model_validate_json(before).version)
+    previous = None if before is None else ServedPointer.model_validate_json(before).version
+    note(previous_version=previous)
+    return Promoted(manifest.version, previous)

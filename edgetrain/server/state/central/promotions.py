@@ -28,6 +28,8 @@ from edgetrain.contracts import Manifest, ServedPointer
 from edgetrain.errors import ObjectNotFound, PromotionFailed, SelfTestFailed, ServiceBusy, TransientError
 from edgetrain.models.inference.versions import check_usable
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.change_effects import record_promotion
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.failures import is_precondition, translated
 
@@ -71,6 +73,8 @@ class Promotions:
     s3: "S3Client"
     bucket: str
     sleep: Callable[[float], None] = time.sleep
+    #: The record of changes, for a step that promotes. A command has its own entry there.
+    changes: ChangeStore | None = None
 
     def standing(self, task: str) -> str | None:
         """Return the pointer's present content, to pass to `point` later; None if the task has no pointer."""
@@ -154,8 +158,10 @@ class Promotions:
         Return whether it names the wanted version afterwards; if not, another promotion has changed it.
         """
         condition: Any = {"IfNoneMatch": "*"} if current is None else {"IfMatch": current.etag}
+        version = ServedPointer.model_validate_json(body).version
+        previous = None if current is None else current.version
         try:
-            with translated(f"the pointer of {task}"):
+            with record_promotion(self.changes, task, version, previous), translated(f"the pointer of {task}"):
                 self.s3.put_object(
                     Bucket=self.bucket,
                     Key=keys.served_pointer(task),
@@ -170,7 +176,7 @@ class Promotions:
             if isinstance(error, ClientError) and not is_precondition(error):
                 raise
             pointer = self._read(task)
-            return pointer is not None and pointer.version == ServedPointer.model_validate_json(body).version
+            return pointer is not None and pointer.version == version
         return True
 
 

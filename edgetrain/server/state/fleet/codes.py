@@ -18,6 +18,7 @@ from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier, SiteRow
 from edgetrain.errors import CodeRefused, NameTaken
+from edgetrain.server.state.change_entries import is_recording, note, read_noted
 from edgetrain.storage.rows import TableRows
 
 #: The messages of `CodeRefused`.
@@ -46,11 +47,22 @@ class Codes:
     def add(self, digest: str, row: EnrolmentRow) -> None:
         """Store a code, and cancel all others of its name."""
         self._rows.add(row_keys.DYNAMO_ENROLMENTS, digest, row, expires_at=row.expires_at)
+        self._note_cancelled(row.name, _created_at(row), is_site=row.site is not None)
         self._change(row.name, row.site is not None, lambda newest: _replaced(newest, digest, _created_at(row)))
 
     def cancel(self, name: str, now: float, *, is_site: bool) -> None:
         """Cancel all codes of a name."""
+        self._note_cancelled(name, now, is_site=is_site)
         self._change(name, is_site, lambda newest: _replaced(newest, None, now))
+
+    def _note_cancelled(self, name: str, now: float, *, is_site: bool) -> None:
+        """Add a device's or a fleet's code to the record of changes, unless it is expired or claimed."""
+        if is_site or not is_recording():
+            return
+        newest = self._read_newest(name, is_site=False)
+        is_unclaimed = newest.digest is not None and newest.claimed_at < newest.at
+        if is_unclaimed and now < newest.at + limits.ENROLMENT_SECONDS:
+            note(cancelled_codes=(*read_noted().cancelled_codes, name))
 
     def has_unused(self, name: str, now: float, *, is_site: bool) -> bool:
         """Return whether a device or site could enrol under this name. This reads all codes."""

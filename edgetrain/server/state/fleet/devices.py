@@ -6,6 +6,7 @@ it. Its properties lead to the related stores, such as the enrolment codes and t
 
 import secrets
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Protocol
 
 from edgetrain import limits
@@ -13,6 +14,8 @@ from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.devices import DeviceState
 from edgetrain.errors import DeviceNotFound
+from edgetrain.server.state.change_effects import change_and_record, compare_rollouts
+from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.codes import Codes
 from edgetrain.server.state.fleet.device_names import DeviceNames
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
@@ -211,7 +214,8 @@ class DynamoDevices:
 
     def change_rollout(self, task: str, change: Callable[[Rollout | None], Rollout]) -> Rollout:
         """See `DeviceStore`."""
-        return self._rows.change(row_keys.DYNAMO_ROLLOUTS, task, Rollout, change)
+        write = partial(self._rows.change, row_keys.DYNAMO_ROLLOUTS, task, Rollout)
+        return change_and_record(ChangeStore(self._rows), write, change, compare_rollouts)
 
     def put_report(self, row: ReportRow, state: DeviceState | None = None) -> None:
         """See `DeviceStore`."""

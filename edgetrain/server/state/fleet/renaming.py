@@ -2,6 +2,7 @@
 
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import NameTaken
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.name_checks import check_name, check_name_is_free
 
@@ -13,6 +14,7 @@ def rename_device(devices: DeviceStore, row: DeviceRow, name: str, now: float) -
         UsageError: the name is invalid.
         NameTaken: another device has it, is about to get it, or has it as its id.
     """
+    note(device=row.device, previous_name=row.name)
     check_name(name)
     if name == row.name:
         return row

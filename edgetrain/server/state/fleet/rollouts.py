@@ -34,6 +34,7 @@ from edgetrain.inputs.declarations import find_encoding_settings, find_kind
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
 from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, is_detector
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
 from edgetrain.server.state.fleet.devices import DeviceStore
@@ -188,6 +189,7 @@ class Rollouts:
         stored = self.devices.change_rollout(task, changed)
         done = RolloutDocument.of(stored, warn_if_still_served(self.models, schedules, stored))
         done = done.model_copy(update={"notice": announce_pause(schedules)})
+        note(pauses_schedule=done.notice is not None)
         manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
         if manifest is None:
             return done

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from edgetrain import limits
 from edgetrain.contracts import DeviceRow
+from edgetrain.server.state.change_effects import note_fleet_page
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.removals import format_time, revoke_key
 from edgetrain.server.state.fleet.suspensions import restore_client
@@ -79,4 +80,5 @@ def _change_page(
     enrolled = [row for row in rows if row.revoked_at is None]
     with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
         list(pool.map(change, enrolled))  # reading the results raises the error of a change that has failed
+    note_fleet_page(len(enrolled), is_first=after is None)
     return ChangedPage(tuple(row.device for row in enrolled), last)

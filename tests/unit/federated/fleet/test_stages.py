@@ -17,6 +17,7 @@ from edgetrain.federated.fleet.stage_plans import format_stage_options, parse_st
 from edgetrain.server.operations.advance_stages import advance_stages
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.storage.rows import TableRows
+from tests.helpers.changes import list_sentences
 from tests.helpers.fakes.devices import Deployment
 
 DAY = 86_400
@@ -336,3 +337,22 @@ def test_a_stage_reads_the_counts_of_a_sample(monkeypatch):
     fleet.cloud.table.reads.clear()
     assert fleet.tick().state == "HALTED"
     assert fleet.cloud.table.reads.count("WATCHES#objects#2") == 40
+
+
+@pytest.mark.parametrize(
+    ("last", "verb", "ending"),
+    [
+        (USUAL, "Completed", ": it has passed its last stage, on all devices."),
+        (CONSTANT, "Halted", ", because it did not pass stage 2. The devices return to version 1."),
+    ],
+)
+def test_each_stage_that_passes_or_halts_is_in_the_record_of_changes_once(last, verb, ending):
+    fleet = Fleet(stages="20,100")
+    for counts in (USUAL, last):
+        fleet.answer(counts)
+        fleet.tick()
+        fleet.tick(0)
+    assert list_sentences(fleet.cloud.table)[2:] == [
+        "Advanced the roll-out of version 2 of objects to stage 2 of 2: all devices (12 devices) instead of 20 %.",
+        f"{verb} the roll-out of version 2 of objects{ending}",
+    ]

@@ -1,6 +1,7 @@
 """From a job's model to a live version, or to its rejection."""
 
 import json
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import numpy as np
@@ -31,6 +32,8 @@ from edgetrain.server.state.current_task import read_index, write_index
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
+from tests.helpers.changes import list_sentences, open_record
+from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.sagemaker import ENDPOINT
 from tests.helpers.gate import decide_today
 
@@ -214,6 +217,16 @@ def test_a_version_is_tested_and_promoted(central, models):
     assert promoted(central, 1).state == "PROMOTED"
     assert (pointer(central), central.sagemaker.tested) == (1, ["task=digits;test=1"])
     assert (outcome(central).status, outcome(central).why) == ("PROMOTED", f"endpoint {ENDPOINT} serves it")
+
+
+def test_a_training_that_promotes_is_in_the_record_of_changes_once(central, models):
+    trained(central, models["trained"])
+    request = PromoteModelRequest(training_id="first", task="digits", version=registered(central).version)
+    table = MemoryTable()
+    promotions = replace(central.promotions, changes=open_record(table))
+    for _ in range(2):
+        promote_model(central.stores, promotions, central.sagemaker.endpoints, request)
+    assert list_sentences(table) == ["Promoted version 1 of digits, as the result of the central training first."]
 
 
 def test_a_version_that_fails_its_test_is_rejected(central, models):

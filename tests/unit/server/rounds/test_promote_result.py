@@ -28,6 +28,8 @@ from edgetrain.storage.base import find_record, read_record
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
+from tests.helpers.changes import list_sentences, open_record
+from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.sagemaker import Bucket
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.rounds.models import as_if_frozen, scoring
@@ -76,6 +78,20 @@ def test_a_promotion_stores_its_audience_also_without_the_names_of_sites(publish
     decided, _ = promote(published)
     assert decided.audience.startswith("Version 1 was trained at the sites north, south. While it is live")
     assert decided.anonymous_audience.startswith("Version 1 was trained at sites. While it is live")
+
+
+def test_a_run_that_replaces_the_live_version_is_in_the_record_of_changes_once(published, monkeypatch):
+    make_live(published)
+    monkeypatch.setattr(on_test_set, "measure_version", scoring(0.0))
+    table = MemoryTable()
+    promotions = Promotions(Bucket(published.stores.models), "models", lambda _: None, open_record(table))
+    undecided = published.state_table.run(RUN)
+    for _ in range(2):
+        published.state_table.change_run(RUN, lambda _: undecided)
+        step.promote_result(published.stores, promotions, PromoteResultRequest(run_id=RUN, version=1))
+    assert list_sentences(table) == [
+        f"Promoted version 1 of toy in place of version 7, as the result of the run {RUN}."
+    ]
 
 
 def test_the_first_version_is_promoted_once(published):

@@ -2,7 +2,7 @@
 
 import { linkTo, linkToTask } from "../../links";
 import { type Child, make, setText } from "../../page/elements";
-import { listChangeColumns } from "../changes_view";
+import { createChangeTable } from "../changes_view";
 import { linkToVersion } from "../models/words";
 import { ago, moment, plain } from "../numbers";
 import { badge, card, explainMissingCard, type Figure, figures, hint, link, toolbar } from "../parts";
@@ -98,25 +98,25 @@ function drawHistory<Row>(title: string, columns: readonly Column<Row>[], rows: 
   return card(title, table.element, rows.length === 0 && hint(none));
 }
 
-/** Return a change without the device's id, which its page shows once. */
-function withoutId(change: Change): Change {
-  return { ...change, details: new Map([...change.details].filter(([name]) => name !== "device")) };
+/** Return a change without the link to the device, whose page this is. */
+function withoutDevice(change: Change): Change {
+  return { ...change, subjects: change.subjects.filter(({ kind }) => kind !== "device") };
 }
 
 /** Return the card with the changes of a device and of its fleet. Each request searches only a part of the record. */
 async function drawChanges(screen: Screen, devices: Devices, device: Device): Promise<HTMLElement> {
-  const table = new Table("Changes", listChangeColumns(screen.api), ({ id }) => id);
+  const table = createChangeTable();
   const note = make("p", { className: "hint", role: "status" });
   const found: Change[] = [];
   let next: string | null = null;
   const search = async () => {
     const page = await devices.changes(device, next);
-    found.push(...page.changes.map(withoutId));
+    found.push(...page.changes.map(withoutDevice));
     next = page.next;
     table.show(found);
     earlier.hidden = next === null;
-    const reach = next === null ? "" : " There may be earlier ones.";
-    setText(note, `These were made in the console or through the API; commands are not recorded.${reach}`);
+    const none = found.length === 0 ? "Nothing has been changed yet." : "";
+    setText(note, next === null ? none : "There may be earlier ones.");
   };
   const earlier = screen.button("Look for earlier changes", search);
   await search();
