@@ -91,10 +91,11 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
     if wanted.rollout is not None:
         note_evidence(TaskDevices(store.rows), schedule.task, wanted.rollout, session.reporter.note)
     replaced = earlier.get((schedule.task, schedule.name))
-    entry = store_schedule(store, schedule, terms, seen=SeenSchedule.of(replaced))
-    # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that, anything
-    # that can write the table could get roll-outs signed.
-    allow_rollouts(session.federation.models, schedule)
+    with session.record("SetSchedule", task=schedule.task, schedule=schedule.name):
+        entry = store_schedule(store, schedule, terms, seen=SeenSchedule.of(replaced))
+        # Whether the schedule may roll out is stored in ModelsBucket. If its row in the state table decided that,
+        # anything that can write the table could get roll-outs signed.
+        allow_rollouts(session.federation.models, schedule)
     if replaced is not None and replaced.is_paused and not entry.schedule.is_paused:
         session.reporter.note("The schedule was paused, and setting it has ended that pause.")
     elif entry.schedule.is_paused:

@@ -27,6 +27,7 @@ from edgetrain.federated.fleet.stages import advance_rollout, follow_fleet, foll
 from edgetrain.server.operations.allowance import Allowance, take_sample
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.signals import read_reference
+from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.task_devices import DeviceSample
 from edgetrain.storage.base import ObjectStore
@@ -54,7 +55,7 @@ def advance_stages(
     read = 0
     for stored in ALLOWANCE.take_shuffled(one for one in rollouts if follows_fleet(one) or _is_due(one, now)):
         task = stored.ordered.task
-        with failures.collect(task):
+        with failures.collect(task), caused_by("stage"):
             rollout = stored
             if follows_fleet(rollout):
                 candidates = devices.task_devices.find_candidates(task, now.timestamp(), with_sharing=rollout.is_staged)

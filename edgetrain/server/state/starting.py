@@ -22,6 +22,7 @@ from edgetrain.contracts import RunInput, RunRecord, RunRow
 from edgetrain.contracts.seen import SeenRun
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, UsageError
 from edgetrain.ids import is_id, name_execution, parse_execution_number
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.run_history import RunState, find_row, not_found, refuse_deleted_run, settled
 from edgetrain.server.state.seen import check_run
 from edgetrain.server.state.state_table import StateTable
@@ -174,10 +175,12 @@ def _resume(access: RunAccess, wanted: RunInput, document: str, seen: SeenRun | 
     """Join a run that is in progress, leave a complete one as it is, or start its next execution."""
     run_id = str(wanted.run_id)
     row = find_row(access.state_table, run_id)
+    note(is_resumed=True, task=wanted.task, promote=wanted.promote)
     if row is None:  # StartRun has not written it yet
         if seen is not None and (latest := find_latest_execution(access.executions, run_id)) is not None:
             check_run(seen, SeenRun(status=latest.execution.status, stopped_at=latest.execution.stopped_at))
         return _start(access, wanted, document)
+    note(rounds=wanted.rounds, previous_rounds=row.rounds)
     refuse_deleted_run(row, "resumed")
     # An aborted execution leaves RUNNING in the row, so `settled` also asks Step Functions.
     state = settled(access.state_table, access.executions.describe, row)

@@ -198,6 +198,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=WATCHERS,
         body=run_messages.StopRequest,
         example={"seen": {"status": "RUNNING"}},
+        records=Records(reply=("status",)),
         function=Function(
             access=Access(state_table=(READS_RUN,)),
             variables=(MACHINE, STATE_TABLE),

@@ -3,6 +3,7 @@
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.seen import SeenDevice
 from edgetrain.errors import ChangedMeanwhile, NameTaken
+from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.name_checks import check_name, check_name_is_free
 from edgetrain.server.state.seen import check_device
@@ -18,6 +19,7 @@ def rename_device(
         UsageError: the name is invalid.
         NameTaken: another device has it, is about to get it, or has it as its id.
     """
+    note(device=row.device, previous_name=row.name)
     check_device(seen, row)
     check_name(name)
     if name == row.name:
