@@ -19,6 +19,8 @@ REFUSALS: Final[dict[type[Exception], str]] = {
     errors.DeviceNotFound: "device_not_found",
     errors.NameTaken: "name_taken",
     errors.RolloutChanged: "rollout_changed",
+    errors.ChangedMeanwhile: "changed_meanwhile",
+    errors.CountsNotShared: "counts_not_shared",
     errors.RunNotFound: "run_not_found",
     errors.RunInputDiffers: "run_input_differs",
     errors.InvalidRunInput: "run_input_invalid",
