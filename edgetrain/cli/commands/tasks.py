@@ -1,6 +1,6 @@
-"""`edgetrain tasks`: list, show, create, update and build tasks.
+"""`edgetrain tasks`: list, show, create, update and build tasks, and show their state.
 
-Only `build` uses a deployment. The other commands work on a task's Python file, or on a built-in task.
+Only `build` and `state` use a deployment. The other commands work on a task's Python file, or on a built-in task.
 
 The commands' docstrings are their help. The group turns the parameter `as_json` into `--json`, and `deployment` and
 `cloud` into the options that choose a cloud (`edgetrain.cli.groups`). The two decorators `with_...` expand `options`
@@ -51,7 +51,7 @@ WRITTEN_TO_TASK: Final = (
     "statistics_epsilon",
 )
 
-group = new_group("List, show, create, update and build tasks.")
+group = new_group("List, show, create, update and build tasks, and show their state.")
 
 
 @group.command("list")
@@ -141,6 +141,27 @@ def show(
         for setting in document.settings
     ]
     console.table(("", "value", "from"), [*((*row, "") for row in rows), *settings])
+
+
+@group.command()
+def state(
+    task: Annotated[str | None, typer.Argument(help="A task's name or file.", show_default="all tasks")] = None,
+    *,
+    as_json: bool,
+    deployment: "Deployment",
+) -> None:
+    """Show what is live, what devices run, what is running, what needs a person, and the next step."""
+    from edgetrain.cli.display.task_state import print_details, print_table
+
+    states = deployment.state(task)
+    if as_json:
+        console.emit(states)
+    elif task is not None:
+        print_details(states.tasks[0])
+    elif states.tasks:
+        print_table(states.tasks)
+    else:
+        console.note("The deployment has no task yet: `edgetrain tasks build FILE.py` adds one.")
 
 
 @group.command("hash")

@@ -1,10 +1,11 @@
-"""The methods of `Deployment` for its stacks: outputs, logs, set-up and health.
+"""The methods of `Deployment` for its stacks: outputs, logs, set-up, health and the state of tasks.
 
 The methods import their modules only when they are called, so that importing `Deployment` does not load them all.
 """
 
 import time
 from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edgetrain.sdk.session import Session
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
         LogLine,
         SetupDocument,
     )
+    from edgetrain.server.api.task_state.messages import TaskStates
 
 
 class CloudMethods:
@@ -53,6 +55,23 @@ class CloudMethods:
         # The text is the subject and verb of the error's sentence, which says that the API is not deployed.
         require(flat, ("ApiUrl",), "the API is", self._session.connection)
         return flat["ApiUrl"]
+
+    def state(self, task: str | Path | None = None) -> "TaskStates":
+        """Return the state of one task or of all, as the console shows it.
+
+        Each of the result's `tasks` has the version that is `live`, the one that is `offered` to devices, what the
+        `devices` report, what is `running`, its `schedules`, what `needs` a person, and the `next_step`. A source that
+        cannot be read is named in `gaps`.
+
+        Args:
+            task: The task's name or file. Default: all tasks that have a version or a training program.
+
+        Raises:
+            TaskNotFound: The deployment has neither a version nor a training program of this task.
+        """
+        from edgetrain.sdk.tasks.state import read_state
+
+        return read_state(self._session, task)
 
     def logs(self, function: str | None = None, *, minutes: float = 60, follow: bool = False) -> "Iterator[LogLine]":
         """Return the log lines of the Lambda functions by time, each with its `function`, `timestamp` and `message`.

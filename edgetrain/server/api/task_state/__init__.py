@@ -1,1 +1,1 @@
-"""A task's state, worked out once for the console, the command line and Python (docs/adr/0089-task-state.md)."""
+"""A task's state, worked out once for the console, the command line and Python (docs/adr/0099-task-state.md)."""

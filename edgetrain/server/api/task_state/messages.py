@@ -12,10 +12,10 @@ from edgetrain.contracts import Identifier
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.contracts.drift import Monitoring
+from edgetrain.contracts.fleet_summary import VersionDevices
 from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.models.messages import VersionSummary
 from edgetrain.server.api.runs.messages import RunEntry, Waiting
-from edgetrain.server.api.trainings.messages import TrainingEntry
 
 Condition = Literal[
     "needs_attention",
@@ -113,15 +113,8 @@ class TaskClients(Document):
         return bool(self.imported or self.devices or self.sites)
 
 
-class RunningVersion(Document):
-    """The devices that report running one version."""
-
-    version: int | None = Field(description="Null for the devices that run none.")
-    devices: int
-
-
 class HealthCount(Document):
-    """The checked devices that have one version and one health."""
+    """The devices that have one version and one health."""
 
     version: int | None
     health: FleetHealth
@@ -133,11 +126,11 @@ class TaskFleet(Document):
 
     total: int
     suspended: int = Field(description="By an operator, or after refused updates.")
-    is_exact: bool = Field(description="False in a large fleet, whose numbers are estimates, and may be a minute old.")
-    versions: tuple[RunningVersion, ...] = Field(description="What they report running, the newest version first.")
-    checked: int = Field(description="Number of devices in `health`: all, or a random sample of a large fleet.")
-    health: tuple[HealthCount, ...]
-    examples: int | None = Field(description="Of the devices that may train; null unless all were checked.")
+    is_exact: bool = Field(description="False if the numbers are estimated from a sample of a large fleet.")
+    versions: tuple[VersionDevices, ...] = Field(description="What they report running, the newest version first.")
+    health: tuple[HealthCount, ...] = Field(description="Empty in a large fleet, whose troubles `needs` counts.")
+    examples: int = Field(description="The labelled examples of the devices that may train.")
+    counted_at: str | None = Field(description="When a large fleet was counted. A small one is counted each time.")
 
 
 class Subject(Document):
@@ -160,7 +153,6 @@ class Work(Document):
     waiting: Waiting | None = Field(default=None, description="Set while a round waits for devices or sites.")
     version: int | None = Field(default=None, description="That of a promotion or an attempt.")
     run: RunEntry | None = None
-    training: TrainingEntry | None = None
 
 
 class Need(Document):
@@ -230,5 +222,5 @@ class TaskStates(Document):
     can_roll_out: bool = Field(description="False if the deployment does not let this entrance sign roll-outs.")
     has_endpoints: bool = Field(description="False in a deployment without endpoints, where nothing can be promoted.")
     gaps: tuple[Gap, ...] = Field(description="Those of all tasks, each once.")
-    runs: tuple[NumberedRun, ...] | None = optional("With the parameter `runs`: those of them that exist.")
-    monitoring: Monitoring | None = optional("With the parameter `version`, for operators.")
+    runs: tuple[NumberedRun, ...] | None = optional("With `view` or `version`: those that have published the versions.")
+    monitoring: Monitoring | None = optional("With `version`, for operators.")
