@@ -127,6 +127,19 @@ SCHEDULE = {
     "epsilon": 0,
     "attempts": [{**SCHEDULED, "id": NAME, "due_at": TIME, "phase": "training", "why": NAME}],
 }
+ABOUT = {"subject": {"kind": "device", "name": NAME, "id": NAME}, "sentence": NAME}
+STATE = {
+    **dict.fromkeys(("task", "title"), NAME),
+    "condition": "needs_attention",
+    "newest": {"version": 1, "created_at": TIME, "result": RUN["result"]},
+    "clients": {"imported": 0, "devices": 0, "sites": [NAME], "are_devices_suspended": False},
+    "running": [{**dict.fromkeys(("id", "name", "sentence"), NAME), "kind": "training", "started_at": TIME}],
+    "latest_run": RUN,
+    "schedules": [SCHEDULE],
+    "needs": [{**ABOUT, "code": "device_unhealthy", "is_urgent": True, "since": TIME}],
+    "next_step": {**ABOUT, "code": "solve_problem", "title": NAME},
+    "gaps": [],
+}
 DEFAULTS = {"rounds": 1, "seed": 0, "client": {}}
 PART = quote(NAME, safe="'()")
 ANSWERS: dict[str, Any] = {
@@ -154,10 +167,13 @@ ANSWERS: dict[str, Any] = {
     "/plans": {"refusal": NAME},
     "/models": {"models": [{"task": NAME, "versions": 1, "newest": 1, "is_detector": True}], "can_roll_out": True},
     f"/models/{PART}/versions": {"task": NAME, "versions": [VERSION]},
-    f"/models/{PART}/1/monitoring": {"has_reference": True, "summary": NAME, "drift": [], "evaluations": [EVALUATION]},
-    "/monitoring": {
-        "attention": [{**FINDING, "task": NAME, "kind": "devices", "since": TIME}],
-        "schedules": [SCHEDULE],
+    "/state": {
+        "tasks": [STATE],
+        "can_roll_out": True,
+        "has_endpoints": True,
+        "gaps": [],
+        "runs": [{"run_id": NAME, "number": 1, "started_at": TIME}],
+        "monitoring": {"has_reference": True, "summary": NAME, "drift": [], "evaluations": [EVALUATION]},
     },
     "/devices": {"devices": [DEVICE], "next": NAME, "is_complete": True},
     "/sites": {"sites": [SITE]},

@@ -26,6 +26,7 @@ from tests.helpers.browser.site import Open, Site
 from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.fakes.schedules import store_schedule
+from tests.helpers.fakes.task_facts import answer_with
 from tests.helpers.pumps import make_pumps
 
 
@@ -212,8 +213,8 @@ def test_faulty_counts_lead_from_the_first_screen_to_a_chart(
     look_at("monitoring", tab)
     store.forget(ENDPOINT, second_detector)
 
-    watch.expect("500")
-    tab.route("**/monitoring", lambda route: route.fulfill(status=500))
+    unread = {**answer_with(), "gaps": [{"source": "monitoring", "sentence": "It cannot be shown."}]}
+    tab.route("**/state?*", lambda route: route.fulfill(json=unread))
     tab.reload()
     expect(tab.locator("#at-task")).to_contain_text(re.compile("MonitoringThis cannot be shown.*Lineage"))
 

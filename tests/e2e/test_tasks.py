@@ -8,20 +8,18 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-import pytest
 from playwright.sync_api import Locator, Page, expect
 
 import edgetrain
+from edgetrain.server.api.task_state.messages import Gap
 from tests.helpers.browser.keyboard import tab_to
-from tests.helpers.browser.page import Watch
 from tests.helpers.browser.site import DESKTOP, PHONE, Open, Site
 from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.shell import Shell
+from tests.helpers.fakes.task_facts import answer_with, state_of, with_clients, with_run, with_versions
 from tests.helpers.project import ROOT
 
 PUMPS = ROOT / "examples" / "pumps"
-TIME = "2026-01-02T03:04:05+00:00"
-ACCURACY = {"name": "accuracy", "title": "Accuracy", "is_share": True, "is_error": False}
 
 
 def find_step(tab: Page) -> Locator:
@@ -107,7 +105,9 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
         expect(fleet).to_have_text(re.compile(r"^Version 1 rolled out2 devices2 healthy"))
         deployment.federate(task, rounds=2).wait()
         tab.reload()
-        expect(find_answer(tab, "On devices")).to_have_text(re.compile(r"^Version 1\s*Offered to all of them"))
+        expect(find_answer(tab, "On devices")).to_have_text(
+            re.compile(rf"^Version 1Accuracy {100 * accuracy:.1f}\s% Offered to all of them")
+        )
         take_step(tab, "Compare version 2")
         expect(tab.locator("#comparison")).to_contain_text("Both were measured on the devices", timeout=120_000)
         look_at("task-compared", tab)
@@ -138,32 +138,14 @@ def test_the_next_step_leads_from_a_new_task_to_a_roll_out(site: Site, see: Open
 
 def make_responses(count: int) -> dict[str, Any]:
     """Return the API's responses for `count` tasks, by path. Two of three have a model, and one has a failed run."""
-    names = [f"line-{number}" for number in range(count)]
-    defaults = {"rounds": 10, "seed": 0, "client": {}}
-    plans = [
-        {"task": name, "title": f"Faults on line {at}", "clients": 0, "devices": at, "sites": []}
-        | {"has_trainer": False, "defaults": defaults}
-        for at, name in enumerate(names)
-    ]
-    models = [
-        {"task": name, "versions": 2, "newest": 2, "is_detector": False}
-        | {"endpoint": {"version": 2, "is_changing": False, "is_deployed": True}}
-        | {"summaries": [{"version": 2, "created_at": TIME, "result": {"shown": ACCURACY, "value": 1 - at / 200}}]}
-        for at, name in enumerate(names)
-        if at % 3 > 0
-    ]
-    runs = [
-        {"run_id": name, "task": name, "number": 3, "status": status, "rounds_done": 4, "rounds": 9, "started_at": TIME}
-        for name, status in zip(reversed(names), ("SUCCEEDED", "RUNNING", "FAILED"), strict=False)
-    ]
-    return {
-        "/models": {"models": models, "can_roll_out": True},
-        "/plans/options": {"tasks": plans, "strategies": []},
-        "/runs": {"runs": runs},
-        "/trainings": {"trainings": []},
-        "/monitoring": {"attention": [], "schedules": []},
-        "/devices": {"devices": [], "is_complete": True},
-    }
+    runs = dict(zip(reversed(range(count)), ("SUCCEEDED", "RUNNING", "FAILED"), strict=False))
+    states = []
+    for at in range(count):
+        facts = {"task": f"line-{at}", "title": f"Faults on line {at}", **with_clients(at)}
+        facts |= with_versions(2, 2) if at % 3 else {}
+        facts |= with_run(runs[at]) if at in runs else {}
+        states.append(state_of(facts))
+    return {"/state": answer_with(*states)}
 
 
 def open_home(site: Site, tab: Page, responses: dict[str, Any]) -> list[str]:
@@ -187,13 +169,13 @@ def test_without_a_task_the_list_gives_the_command_that_makes_one(site: Site, se
     look_at("tasks-none", tab)
 
 
-def test_fifty_tasks_take_seven_requests_and_the_troubled_one_comes_first(site: Site, see: Open) -> None:
+def test_fifty_tasks_take_one_request_and_the_troubled_one_comes_first(site: Site, see: Open) -> None:
     tab = see(person=site.operator).page
     requests = open_home(site, tab, make_responses(50))
     rows = tab.get_by_role("table", name="Tasks").locator("tbody tr")
     expect(rows).to_have_count(50)
-    assert len(requests) == 7
-    expect(rows.first).to_contain_text(re.compile(r"line-47.*needs attentionVersion 2Accuracy 76\.5.%47 devices"))
+    assert len(requests) == 1
+    expect(rows.first).to_contain_text(re.compile(r"line-47.*needs attentionVersion 2Accuracy 92\.0.%47 devices"))
     expect(rows.nth(1)).to_contain_text(re.compile("line-48.*running"))
     look_at("tasks-fifty", tab)
 
@@ -204,12 +186,13 @@ def test_fifty_tasks_take_seven_requests_and_the_troubled_one_comes_first(site: 
     expect(tab.get_by_role("dialog")).to_contain_text("edgetrain tasks new")
 
 
-@pytest.mark.parametrize("status", [404, 500])
-def test_a_route_that_is_missing_or_fails_is_named(site: Site, see: Open, watch: Watch, status: int) -> None:
-    watch.expect(str(status))
+def test_a_source_that_cannot_be_read_is_named(site: Site, see: Open) -> None:
+    gap = Gap(source="attention", sentence="Drift and alarms cannot be shown.")
+    state = state_of({"task": "objects", "gaps": (gap,), **with_versions(1, 1)})
     tab = see(person=site.operator).page
-    tab.route("**/monitoring", lambda route: route.fulfill(status=status))
+    tab.route("**/state?*", lambda route: route.fulfill(json=answer_with(state)))
     tab.goto(f"{site.url}/#tasks/objects")
-    expect(tab.locator("#at-task")).to_contain_text("Drift and schedules cannot be shown.")
+    expect(tab.locator("#at-task")).to_contain_text(gap.sentence)
     expect(find_answer(tab, "Live")).to_contain_text("Version 1")
     expect(find_answer(tab, "Needs a person")).to_have_text("Unknown")
+    expect(find_step(tab)).to_have_text("Try again")

@@ -7,7 +7,7 @@ import { proposePercent } from "../src/console/models/shares";
 import { checkDuration } from "../src/console/models/stages";
 import { checkEndpointIsAsShown, checkRolloutIsAsShown } from "../src/console/models/stale";
 import { listLiveSentences } from "../src/console/models/verdict";
-import { describeNewRollout, metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
+import { describeNewRollout, metricsOf, modelFigures, originOf, type Uses, usesOf } from "../src/console/models/words";
 import { Verdict } from "../src/console/responses";
 import { messageFor } from "../src/failures";
 import { failureOf, fakeService, refusal } from "./service";
@@ -82,34 +82,51 @@ test.each([
   expect((await failureOf(new Models(service.api).promote("objects", 1, false))).kind).toBe(kind);
 });
 
-test.each<[Partial<Rollout>, string[], string]>([
+/** Return the state of a task whose version 1 is live, and whose devices get `offered`. */
+function makeUses(changed: Partial<Rollout>, offered: number, rejected: Uses["rejected"] = null) {
+  const rollout = { ...ROLLOUT, ...changed };
+  const summary = { version: 1, created_at: "2026-03-01T00:00:00Z", result: null, warning: null };
+  const percent = offered === rollout.version ? rollout.percent : 100;
+  return { newest: null, live: summary, offered: { ...summary, version: offered, percent }, rejected, rollout };
+}
+
+test.each([
   [
-    {},
+    makeUses({}, 3),
     ["live", "on the other devices", "rolled out to 10\u00a0%"],
     "version 3: offered to 10\u00a0% of the devices (20 at the roll-out), and the others get version 2",
   ],
   [
-    { percent: 100 },
+    makeUses({ percent: 100 }, 3),
     ["live", "", "rolled out"],
     "version 3: offered to 100\u00a0% of the devices (20 at the roll-out)",
   ],
   [
-    { percent: 100, state: "HALTED" },
-    ["live", "rolled out", ""],
+    makeUses({ percent: 100, state: "HALTED" }, 2, { version: 3, how: "halted" }),
+    ["live", "rolled out", "halted"],
     "version 2: version 3 was halted after it failed on 1 device",
   ],
-])("says which versions are in use: %j", (changed, uses, devices) => {
-  const model = { ...MODEL, rollout: { ...ROLLOUT, ...changed } };
-  expect([1, 2, 3].map((version) => usesOf(model, version).join())).toEqual(uses);
-  expect(modelFigures(model).at(-1)?.slice(1).join(": ")).toBe(devices);
+  [
+    makeUses({ version: 2, previous_version: null, percent: 100 }, 2, { version: 3, how: "rolled_back" }),
+    ["live", "rolled out", "rolled back"],
+    "version 2: offered to 100\u00a0% of the devices (20 at the roll-out)",
+  ],
+])("says which versions are in use (%#)", (state, uses, devices) => {
+  expect(
+    [1, 2, 3].map((version) =>
+      usesOf(state, version)
+        .map(([words]) => words)
+        .join(),
+    ),
+  ).toEqual(uses);
+  expect(modelFigures(state, true).at(-1)?.slice(1).join(": ")).toBe(devices);
 });
 
 test.each([
   [true, "answers requests"],
   [false, "no endpoint is deployed"],
 ])("says whether the live version answers: %s", (isDeployed, words) => {
-  const endpoint = { version: 1, is_changing: false, is_deployed: isDeployed };
-  expect(modelFigures({ ...MODEL, endpoint })[1]).toEqual(["live", "version 1", words]);
+  expect(modelFigures(makeUses({}, 3), isDeployed)[1]).toEqual(["live", "version 1", words]);
 });
 
 test("describes a version's metrics and origin", () => {
@@ -176,8 +193,8 @@ test("the proposed share amounts to one device or more", () => {
 test("a share that reaches no device is named", () => {
   const rollout = { ...ROLLOUT, chosen: 0 };
   expect(describeNewRollout(rollout)).toMatch(/reached none of them .* all get version 2\. Roll it out to a larger/);
-  expect(usesOf({ ...MODEL, rollout }, 3)).toEqual(["reaches no device"]);
-  expect(modelFigures({ ...MODEL, rollout }).at(-1)?.[1]).toBe("version 2");
+  expect(usesOf(makeUses(rollout, 2), 3)).toEqual([["reaches no device", "odd"]]);
+  expect(modelFigures(makeUses(rollout, 2), true).at(-1)?.[1]).toBe("version 2");
 });
 
 test("a dialog sends nothing if what it would replace has changed", async () => {

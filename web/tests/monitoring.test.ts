@@ -2,12 +2,10 @@
 
 import { expect, test } from "vitest";
 import { buildTimeAxis } from "../src/console/axes";
-import type { Rollout } from "../src/console/models/models";
 import { listPlots } from "../src/console/models/monitoring_view";
 import { applyChoices } from "../src/console/models/schedule_form";
 import { explainPause } from "../src/console/models/schedules_view";
 import { parsePercents } from "../src/console/models/stages";
-import { stillServedWords } from "../src/console/models/words";
 import { formatDuration } from "../src/console/numbers";
 import { Monitoring, type TaskSchedule } from "../src/console/responses";
 
@@ -76,10 +74,4 @@ test("keeps what a command has put into a schedule's input", () => {
   const input = { task: "pumps", rounds: 3, seed: 7, sites: ["north"], privacy: { epsilon: 1, delta: 1e-6 } };
   const choices = { rounds: null, sites: [], epsilon: 2, exampleEpsilon: null };
   expect(applyChoices(input, choices)).toEqual({ task: "pumps", seed: 7, privacy: { epsilon: 2, delta: 1e-6 } });
-});
-
-test("gives the command if the API still serves a halted version", () => {
-  const halted = { task: "pumps", state: "HALTED", version: 2, previous_version: 1 } as Rollout;
-  const serving = (version: number) => stillServedWords(halted, { version, is_changing: false, is_deployed: true });
-  expect([serving(1), serving(2)]).toEqual(["", expect.stringContaining("models promote pumps --version 1")]);
 });

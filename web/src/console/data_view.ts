@@ -10,6 +10,7 @@ import { path, request } from "./readers";
 import { type DataClient, type DataCounts, PlanOptions, type StartableTask, type TaskData } from "./responses";
 import type { Screen } from "./screen";
 import { type Column, scrolling, Table, tableOfFirst } from "./table";
+import { LastShown, Updates } from "./tasks/updating";
 
 const PRIVATE =
   "This task has a privacy budget, or has been used with differential privacy. Its epsilon does not cover the clients' sizes and " +
@@ -19,19 +20,37 @@ const PRIVATE_CLASSES = "A run has protected single examples. Its epsilon does n
 export async function showData(screen: Screen, name: string): Promise<void> {
   const fetchOptions = (query: string) =>
     request(screen.api, path`/plans/options?task=${name}&data=${name}` + query, PlanOptions);
-  const [{ tasks, data }, devices] = await Promise.all([fetchOptions(""), taskDevicesCard(screen, name)]);
-  const task = tasks.find((one) => one.task === name);
+  const fetchPage = async (next: string) => (await fetchOptions(path`&next=${next}`)).data;
+  const updates = new Updates(screen);
+  const shown = new LastShown();
+  // The card of devices keeps itself up to date.
+  let devicesCard: Promise<HTMLElement> | undefined;
+  await updates.follow(async () => {
+    devicesCard ??= taskDevicesCard(screen, name);
+    const [{ tasks, data }, devices] = await Promise.all([fetchOptions(""), devicesCard]);
+    const task = tasks.find((one) => one.task === name);
+    if (shown.differsFrom(task && [task.clients, task.sites, task.devices > 0], data)) {
+      screen.show(updates.status, ...listCards(screen, task, data, devices, fetchPage));
+    }
+    return false;
+  });
+}
+
+function listCards(
+  screen: Screen,
+  task: StartableTask | undefined,
+  data: TaskData | null,
+  devices: HTMLElement,
+  fetchPage: (next: string) => Promise<TaskData | null>,
+): readonly Child[] {
   if (task === undefined) {
-    screen.show(devices, hint("No client can train this task, because it has no training program."));
-    return;
+    return [devices, hint("No client can train this task, because it has no training program.")];
   }
   const sites = task.sites.length > 0 && sitesCard(task);
   if (data === null) {
-    screen.show(devices, sites, task.devices === 0 && otherClientsCard(task));
-    return;
+    return [devices, sites, task.devices === 0 && otherClientsCard(task)];
   }
   const { counts } = data;
-  const fetchPage = async (next: string) => (await fetchOptions(path`&next=${next}`)).data;
   const cards =
     counts === null
       ? [card("Clients", hint(data.is_private ? PRIVATE : "Its trainer counts the examples only during a run."))]
@@ -41,7 +60,7 @@ export async function showData(screen: Screen, name: string): Promise<void> {
           clientsCard(screen, task.clients + counts.test_only_clients, counts, fetchPage),
         ];
   const imported = [dataFigures(task, data), ...cards];
-  screen.show(...(task.devices > 0 ? [devices, sites, ...imported] : [...imported, sites, devices]));
+  return task.devices > 0 ? [devices, sites, ...imported] : [...imported, sites, devices];
 }
 
 function sitesCard({ sites }: StartableTask): HTMLElement {

@@ -8,21 +8,12 @@ import "./models.css";
 import { type Child, fill, make, setText } from "../../page/elements";
 import { ask } from "../dialog";
 import { dollars, formatDuration, keepNumbersWhole, moment, plain } from "../numbers";
-import {
-  badge,
-  card,
-  explainMissingCard,
-  type Figure,
-  figures,
-  hint,
-  link,
-  statusLine,
-  type Tone,
-  toolbar,
-} from "../parts";
-import type { Attempt, ScheduleEntry, StoredSchedule, TaskSchedule } from "../responses";
+import { badge, card, type Figure, figures, hint, link, statusLine, type Tone, toolbar } from "../parts";
+import type { Attempt, ScheduleEntry, StoredSchedule, TaskSchedule, TaskStates } from "../responses";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
+import { lacks } from "../tasks/state";
+import { LastShown } from "../tasks/updating";
 import type { Models } from "./models";
 import { askSchedule } from "./schedule_form";
 import { paragraph } from "./verdict";
@@ -45,23 +36,34 @@ const OUTCOMES: Record<NonNullable<Attempt["outcome"]>, readonly [string, Tone]>
 export class ScheduleCards {
   readonly element = make("div", { id: "schedules", className: "schedules" });
   readonly #status = statusLine("schedule-status");
+  readonly #shown = new LastShown();
+  #canRollOut = false;
 
   constructor(
     private readonly screen: Screen,
     private readonly models: Models,
     private readonly task: string,
-    private readonly canRollOut: boolean,
+    /** Fetches the task's state, and passes it to `show`. */
+    private readonly refresh: () => Promise<unknown>,
   ) {}
 
-  /** Fetch and show the schedules. If that fails, a card says so, and the rest of the view is still shown. */
-  async load(): Promise<void> {
-    try {
-      const entries = (await this.models.fetchOverview()).schedules.filter((one) => one.schedule.task === this.task);
-      const lacksOne = entries.every(({ schedule }) => nameOf(schedule) !== "retrain");
-      fill(this.element, lacksOne && this.#drawOffer(), ...entries.map((entry) => this.#draw(entry)), this.#status);
-    } catch (error) {
-      fill(this.element, explainMissingCard("Schedules", error));
+  /** Show the schedules, if they have changed. If they could not be read, a card says so. */
+  show(states: TaskStates): void {
+    const entries = states.tasks[0]?.schedules ?? [];
+    const isMissing = lacks(states, "schedules");
+    this.#canRollOut = states.can_roll_out;
+    if (!this.#shown.differsFrom(entries, isMissing)) {
+      return;
     }
+    if (isMissing) {
+      fill(this.element, card("Schedules", hint("This cannot be shown.")));
+      return;
+    }
+    const focused = this.element.contains(document.activeElement) ? document.activeElement?.id : undefined;
+    const lacksOne = entries.every(({ schedule }) => nameOf(schedule) !== "retrain");
+    setText(this.#status, ""); // it describes an earlier state
+    fill(this.element, lacksOne && this.#drawOffer(), ...entries.map((entry) => this.#draw(entry)), this.#status);
+    document.getElementById(focused ?? "")?.focus({ preventScroll: true });
   }
 
   #drawOffer(): HTMLElement {
@@ -96,7 +98,7 @@ export class ScheduleCards {
   async #set(before: TaskSchedule | null): Promise<void> {
     let stored: StoredSchedule | null = null;
     try {
-      stored = await askSchedule(this.models, this.task, before, this.canRollOut, this.screen.signal);
+      stored = await askSchedule(this.models, this.task, before, this.#canRollOut, this.screen.signal);
     } finally {
       // Also after a cancellation: the schedule may be stored, and only its stages refused.
       await this.#showChange(`set-${before?.purpose ?? "retrain"}`, stored === null ? "" : "The schedule is set.");
@@ -118,7 +120,7 @@ export class ScheduleCards {
 
   /** Show the schedules anew, and give the focus to the successor of the button that was pressed. */
   async #showChange(button: string, words: string): Promise<void> {
-    await this.load();
+    await this.refresh();
     document.getElementById(button)?.focus();
     setText(this.#status, words);
   }

@@ -5,22 +5,46 @@ import { linkTo } from "../../links";
 import { make } from "../../page/elements";
 import { ask } from "../dialog";
 import { moment } from "../numbers";
-import { card, code, explainMissingCard, facts, field, hint, link, menu, tick, toolbar, wholeNumber } from "../parts";
-import type { Trade, TradeRow } from "../responses";
-import { linkToRunById } from "../runs/names";
+import { badge, card, code, facts, field, hint, link, menu, tick, toolbar, wholeNumber } from "../parts";
+import type { TaskStates, Trade, TradeRow } from "../responses";
 import { Runs } from "../runs/runs";
 import { settingsOf } from "../runs/words";
 import type { Screen } from "../screen";
+import { fetchStates, isBusy, lacks } from "../tasks/state";
+import { LastShown, Updates } from "../tasks/updating";
 import { Models, type Version } from "./models";
 import { drawMonitoring, MONITORING_TITLE } from "./monitoring_view";
+import { linkToOrigin } from "./origins";
 import { type ChooseRow, formatThreshold } from "./trades";
 import { VERDICT_TITLE, verdictParts } from "./verdict";
-import { metricsOf, originOf } from "./words";
+import { metricsOf, originOf, usesOf } from "./words";
 
 export async function showVersion(screen: Screen, task: string, number: number): Promise<void> {
   screen.name(`Version ${number} of ${task}`);
   const models = new Models(screen.api);
-  const version = await models.version(task, number);
+  const updates = new Updates(screen);
+  const shown = new LastShown();
+  await updates.follow(async () => {
+    const [version, states] = await Promise.all([
+      models.version(task, number),
+      fetchStates(screen.api, screen.rights, task, { version: String(number) }),
+    ]);
+    const [state] = states.tasks;
+    if (shown.differsFrom(version, state && usesOf(state, number), states.monitoring, states.gaps)) {
+      drawVersion(screen, task, number, version, states, updates.status);
+    }
+    return state !== undefined && isBusy(state);
+  });
+}
+
+function drawVersion(
+  screen: Screen,
+  task: string,
+  number: number,
+  version: Version | null,
+  states: TaskStates,
+  connection: HTMLElement,
+): void {
   const all = link(linkTo("models", task), "All versions", "button");
   if (version === null) {
     screen.show(card(`The task ${task} has no version ${number}`, make("div", { className: "actions" }, all)));
@@ -28,7 +52,9 @@ export async function showVersion(screen: Screen, task: string, number: number):
   }
   const { name, link: page, words } = originOf(version);
   const isLinked = name !== null && page !== null && (screen.rights.runs || "run_id" in version.lineage);
-  const about = make("p", { className: "lead" }, `Published ${moment(version.created_at)}: ${words}.`);
+  const badges = states.tasks.flatMap((state) => usesOf(state, number)).map((use) => badge(...use));
+  const uses = make("span", { id: "version-uses", className: "badges" }, ...badges);
+  const about = make("p", { className: "lead" }, `Published ${moment(version.created_at)}: ${words}. `, uses);
   const canMeasure = screen.rights.runs && version.files.some((file) => file.name === "weights.safetensors");
   // The verdict and the metrics have these entries in words.
   const {
@@ -41,17 +67,14 @@ export async function showVersion(screen: Screen, task: string, number: number):
     run_id: run,
     ...lineage
   } = version.lineage;
-  const origin = typeof run === "string" ? [["run", linkToRunById(screen.api, run)] as const] : [];
+  const origin = typeof run === "string" ? [["run", linkToOrigin(screen.api, states, run)] as const] : [];
   const parts = [
     ["Metrics", metricsOf(version)],
     ["Lineage", [...origin, ...settingsOf(lineage)]],
     ["What its epsilon has to cover", version.privacy.map((one) => [one.name, `${one.state}: ${one.why}`] as const)],
   ] as const;
-  const monitoring =
-    screen.rights.operates &&
-    (await models
-      .fetchMonitoring(task, number)
-      .then(drawMonitoring, (error) => explainMissingCard(MONITORING_TITLE, error)));
+  const missing = lacks(states, "monitoring") && card(MONITORING_TITLE, hint("This cannot be shown."));
+  const monitoring = states.monitoring === null ? missing : drawMonitoring(states.monitoring);
   const choose: ChooseRow = (trade, row) =>
     screen.button("Choose", () => askThreshold(screen, task, version, trade, row), {
       label: `Choose the threshold ${formatThreshold(row.threshold)} for ${trade.label}`,
@@ -63,6 +86,7 @@ export async function showVersion(screen: Screen, task: string, number: number):
       isLinked && link(page, "run_id" in version.lineage ? "Its run" : "Its training", "button"),
       canMeasure && screen.button("Measure", () => askEvaluation(screen, task, version)),
     ),
+    connection,
     monitoring,
     version.verdict !== null &&
       card(VERDICT_TITLE, ...verdictParts(version.verdict, canMeasure ? choose : null), worstExamplesHint(version)),

@@ -2,40 +2,25 @@
 
 import { linkTo } from "../../links";
 import { counted } from "../../page/words";
-import { headingOf, keepNumbersWhole, measured, plain } from "../numbers";
-import type { Figure } from "../parts";
-import type { Model, Rollout, Version } from "./models";
-import { findOfferedVersion, reachesNone } from "./shares";
+import { ago, headingOf, keepNumbersWhole, measured, plain } from "../numbers";
+import type { Figure, Tone } from "../parts";
+import type { TaskState } from "../responses";
+import type { Rollout, Version } from "./models";
+import { reachesNone } from "./shares";
+
+/** The part of a task's state that says where its versions are in use. */
+export type Uses = Pick<TaskState, "live" | "offered" | "rejected" | "rollout">;
 
 /** Return a task's headline figures: its newest version, and the versions in use. */
-export function modelFigures({ newest, versions, endpoint, rollout }: Model): readonly Figure[] {
-  const all: Figure[] = [["newest", versionWords(newest), `of ${counted(versions, "version")}`]];
-  if (endpoint !== null) {
-    const use = endpoint.version === null ? "nothing is promoted" : "answers requests";
-    all.push(["live", versionWords(endpoint.version), endpoint.is_deployed ? use : "no endpoint is deployed"]);
-  }
-  if (rollout !== null) {
-    all.push([
-      "devices",
-      versionWords(findOfferedVersion(rollout)),
-      (reachesNone(rollout) ? `version ${rollout.version} is ` : "") +
-        rolloutWords(rollout) +
-        stillServedWords(rollout, endpoint),
-    ]);
-  } else {
-    all.push(["devices", "none", "nothing is rolled out"]);
-  }
-  return all;
-}
-
-/** Return what follows `rolloutWords` if the API serves a version that was halted; otherwise nothing. */
-export function stillServedWords(rollout: Rollout, endpoint: Model["endpoint"]): string {
-  if (rollout.state !== "HALTED" || endpoint?.version !== rollout.version) {
-    return "";
-  }
-  const previous = rollout.previous_version ?? "N";
-  const command = `edgetrain models promote ${rollout.task} --version ${previous}`;
-  return `. The API still serves it: to replace it, run \`${command}\``;
+export function modelFigures(state: Uses & Pick<TaskState, "newest">, hasEndpoints: boolean): readonly Figure[] {
+  const { newest, live, offered, rollout } = state;
+  const use = live === null ? "nothing is promoted" : "answers requests";
+  const offer = rollout && (reachesNone(rollout) ? `version ${rollout.version} is ` : "") + rolloutWords(rollout);
+  return [
+    ["newest", versionWords(newest?.version ?? null), newest === null ? "" : `published ${ago(newest.created_at)}`],
+    ["live", versionWords(live?.version ?? null), hasEndpoints ? use : "no endpoint is deployed"],
+    ["devices", versionWords(offered?.version ?? null), offer ?? "nothing is rolled out"],
+  ];
 }
 
 function versionWords(version: number | null): string {
@@ -92,27 +77,30 @@ export function describeNewRollout(rollout: Rollout): string {
   return withWarning([offer, rollout.notice, rollout.still_served].filter(Boolean).join(" "), rollout);
 }
 
-export const NO_DEVICE = "reaches no device";
+export type Use = readonly [words: string, tone: Tone];
 
-/** Name the places where a version is in use. */
-export function usesOf({ endpoint, rollout }: Model, version: number): readonly string[] {
-  const rolling = rollout?.state === "ROLLING";
-  const onDevices =
-    (rolling && rollout.version === version) ||
-    (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
-  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? [describeReach(rollout, version)] : [])];
+/** Return the badges of a version: where it is in use, and whether the devices have left it. */
+export function usesOf(uses: Uses, version: number): readonly Use[] {
+  const all: readonly (Use | false)[] = [
+    uses.live?.version === version && ["live", "good"],
+    describeReach(uses, version),
+  ];
+  return all.filter((use) => use !== false);
 }
 
-/** Say which devices get one of a roll-out's two versions. */
-function describeReach(rollout: Rollout, version: number): string {
-  const isNew = rollout.version === version;
-  if (reachesNone(rollout)) {
-    return isNew ? NO_DEVICE : "rolled out";
+/** Say which devices get a version. */
+function describeReach({ offered, rejected, rollout }: Uses, version: number): Use | false {
+  if (rejected?.version === version) {
+    return [rejected.how.replace("_", " "), "bad"];
   }
-  if (rollout.state === "ROLLING" && rollout.percent < 100) {
-    return isNew ? `rolled out to ${rollout.percent}\u00a0%` : "on the other devices";
+  if (offered?.version === version) {
+    return [offered.percent === 100 ? "rolled out" : `rolled out to ${offered.percent}\u00a0%`, "good"];
   }
-  return "rolled out";
+  if (rollout?.version === version) {
+    return ["reaches no device", "odd"];
+  }
+  const isRest = offered !== null && offered.percent < 100 && rollout?.previous_version === version;
+  return isRest && ["on the other devices", "good"];
 }
 
 /** Return the name and value of each metric, the main one first. Its value for new clients comes before it. */

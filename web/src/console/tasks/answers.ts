@@ -4,109 +4,126 @@ import { linkTo, linkToTask } from "../../links";
 import { make } from "../../page/elements";
 import { counted } from "../../page/words";
 import type { Rights } from "../../signin/rights";
-import { awaitsExtension } from "../models/shares";
 import { linkToVersion } from "../models/words";
-import { ago, moment } from "../numbers";
+import { ago, keepNumbersWhole, moment } from "../numbers";
 import { figures, link, type Tile } from "../parts";
-import { linkToRun, nameRun, nameTraining } from "../runs/names";
+import type { Need, OfferedVersion, TaskState, Work } from "../responses";
+import { linkToRun, nameRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
-import { listProblems } from "./problems";
-import { findLastTraining, findLive, findNewest, findRolledOut, findRunning, type TaskState } from "./state";
+import { lacks, linkToSubject } from "./state";
 import { describeClients, describePlaces, describeResult } from "./words";
 
-/** `isComplete` is false if a part of the state could not be fetched. */
-export function drawAnswers(state: TaskState, rights: Rights, isComplete: boolean): HTMLElement {
-  const made = figures([
-    describeLive(state),
-    describeData(state, rights, isComplete),
-    describeWork(state, isComplete),
-    describeNeeds(state, rights, isComplete),
-  ]);
+/** Create the four tiles. Each has its name in `data-answer`. */
+export function drawAnswers(state: TaskState, rights: Rights, hasEndpoints: boolean): HTMLElement {
+  const tiles = {
+    live: describeLive(state, hasEndpoints),
+    clients: describeData(state, rights),
+    running: describeWork(state),
+    needs: describeNeeds(state, rights),
+  };
+  const made = figures(Object.values(tiles));
+  for (const [at, name] of Object.keys(tiles).entries()) {
+    made.children[at]?.setAttribute("data-answer", name);
+  }
   made.classList.add("task-figures");
-  return made;
+  return markState(made, state);
 }
 
-function describeLive(state: TaskState): Tile {
-  const live = findLive(state);
-  const newest = findNewest(state);
-  const rolledOut = findRolledOut(state);
-  if (live === undefined && rolledOut !== null) {
-    return describeRolledOut(state, rolledOut);
+/** Give an element that shows a task the codes and numbers behind its words, as `data-` attributes. */
+export function markState(element: HTMLElement, state: TaskState): HTMLElement {
+  const { task, condition, live, offered, rejected, devices, running, needs, schedules, next_step: step } = state;
+  Object.assign(element.dataset, {
+    task,
+    condition,
+    live: live?.version ?? "",
+    offered: offered?.version ?? "",
+    rejected: rejected?.version ?? "",
+    devices: devices?.total ?? "",
+    suspended: devices?.suspended ?? "",
+    running: running.map(({ id }) => id).join(" "),
+    paused: schedules.map(({ schedule }) => schedule.is_paused).join(" "),
+    needs: needs.map(({ code }) => code).join(" "),
+    step: step.code,
+  });
+  return element;
+}
+
+function describeLive(state: TaskState, hasEndpoints: boolean): Tile {
+  const { task, live, newest, offered } = state;
+  if (lacks(state, "versions") || (live === null && lacks(state, "rollouts"))) {
+    return ["Live", "Unknown", ""];
   }
-  if (live === undefined) {
+  if (live === null && offered !== null) {
+    return describeOffered(task, offered);
+  }
+  if (live === null) {
     return [
       "Live",
       "No version",
       newest ? `Version ${newest.version}: ${describeResult(newest.result)}.` : "The first run publishes one.",
     ];
   }
-  const name = link(linkToVersion(state.task, live.version), `Version ${live.version}`);
-  const isServed = state.model?.endpoint?.is_deployed === true;
-  const age = newest && newest !== live ? `Version ${newest.version} is newer.` : `Published ${ago(live.created_at)}.`;
+  const isNewest = newest === null || newest.version === live.version;
+  const age = isNewest ? `Published ${ago(live.created_at)}.` : `Version ${newest.version} is newer.`;
   const note = make(
     "span",
     {},
     make("strong", {}, describeResult(live.result)),
     " ",
-    isServed ? age : "No endpoint is deployed.",
+    hasEndpoints ? age : "No endpoint is deployed.",
+    offered !== null && offered.version !== live.version && ` Devices get version ${offered.version}.`,
   );
-  return ["Live", name, note];
+  return ["Live", link(linkToVersion(task, live.version), `Version ${live.version}`), note];
 }
 
 /** Describe the version on the devices of a task that has no live one. */
-function describeRolledOut({ task, model }: TaskState, version: number): Tile {
-  const summary = model?.summaries.find((one) => one.version === version);
-  const percent = model?.rollout?.version === version ? model.rollout.percent : 100;
+function describeOffered(task: string, { version, result, percent }: OfferedVersion): Tile {
   const note = make(
     "span",
     {},
-    summary !== undefined && make("strong", {}, describeResult(summary.result)),
+    make("strong", {}, describeResult(result)),
     ` Offered to ${percent === 100 ? "all" : `${percent}\u00a0%`} of them. The API serves no version.`,
   );
   return ["On devices", link(linkToVersion(task, version), `Version ${version}`), note];
 }
 
-function describeData({ task, plan, devices }: TaskState, rights: Rights, isComplete: boolean): Tile {
+function describeData(state: TaskState, rights: Rights): Tile {
+  const { task, clients, devices } = state;
   const title = "Data and clients";
   if (!rights.runs) {
     return [title, "Not shown", "Only administrators and operators see them."];
   }
-  if (plan === null) {
-    const answering = devices.length > 0 ? counted(devices.length, "device") : "None";
-    return isComplete ? [title, answering, "No client trains this task."] : [title, "Unknown", ""];
+  if (lacks(state, "clients", "devices", "sites")) {
+    return [title, "Unknown", ""];
   }
-  const clients = describeClients(plan) || "None yet";
-  const examples = devices.flatMap(({ training }) => training.filter((one) => one.task === task));
-  const total = examples.reduce((sum, one) => sum + one.examples, 0);
+  if (clients === null) {
+    return [title, describeClients(state) || "None", "No client trains this task."];
+  }
+  const words = describeClients(state) || "None yet";
+  const hasOnlyDevices = clients.imported + clients.sites.length === 0;
   const held =
-    total > 0 && examples.length === plan.devices && plan.clients + plan.sites.length === 0
-      ? counted(total, "example")
-      : null;
+    hasOnlyDevices && devices?.is_exact === true && devices.examples > 0 && counted(devices.examples, "example");
   return [
     title,
-    rights.operates ? link(linkToTask(task, "clients"), clients) : clients,
-    make("span", {}, held && make("strong", {}, held), held && " ", describePlaces(plan)),
+    rights.operates ? link(linkToTask(task, "clients"), words) : words,
+    make("span", {}, held && make("strong", {}, held), held && " ", describePlaces(clients)),
   ];
 }
 
-function describeWork(state: TaskState, isComplete: boolean): Tile {
+function describeWork(state: TaskState): Tile {
   const title = "Running";
-  const running = findRunning(state);
-  if (running !== undefined) {
-    const { run_id: id, rounds, rounds_done: done } = running;
-    const text = rounds === 0 ? "A measurement" : `Round ${Math.min(done + 1, rounds)} of ${rounds}`;
-    return [title, link(linkTo("runs", id), text), `${nameRun(running)}, started ${ago(running.started_at)}.`];
+  const { task, running, latest_run: last, schedules } = state;
+  const [work] = running;
+  if (work !== undefined) {
+    const waiting = work.waiting !== null || work.kind !== "run" ? ` ${work.sentence}` : "";
+    const rest = running.length > 1 ? ` And ${running.length - 1} more.` : "";
+    const name = work.run === null ? work.name : nameRun(work.run);
+    return [title, linkToWork(task, work), `${name}, started ${ago(work.started_at)}.${waiting}${rest}`];
   }
-  if (state.training !== null) {
-    const { training } = state;
-    const note = `${nameTraining(training)}, started ${ago(training.started_at)}.`;
-    return [title, link(linkTo("trainings", training.training_id), "Central training"), note];
-  }
-  const last = findLastTraining(state);
-  if (last === undefined && !isComplete) {
+  if (lacks(state, "runs", "trainings", "promotions")) {
     return [title, "Unknown", ""];
   }
-  const schedule = state.schedules.find((one) => one.schedule.purpose === "retrain")?.schedule;
+  const schedule = schedules.find((one) => one.schedule.purpose === "retrain")?.schedule;
   const next = schedule?.is_paused
     ? " The schedule is paused."
     : schedule?.next_at && ` The next attempt is on ${moment(schedule.next_at)}.`;
@@ -114,22 +131,37 @@ function describeWork(state: TaskState, isComplete: boolean): Tile {
   return [title, "No run", make("span", {}, ...before, next || null)];
 }
 
-function describeNeeds(state: TaskState, rights: Rights, isComplete: boolean): Tile {
+function linkToWork(task: string, { kind, id, run }: Work): HTMLElement {
+  if (run !== null) {
+    const { rounds, rounds_done: done } = run;
+    return link(
+      linkTo("runs", id),
+      rounds === 0 ? "A measurement" : `Round ${Math.min(done + 1, rounds)} of ${rounds}`,
+    );
+  }
+  if (kind === "training") {
+    return link(linkTo("trainings", id), "Central training");
+  }
+  return link(linkToTask(task, "versions"), kind === "promotion" ? "A promotion" : "The schedule");
+}
+
+const WAITING: Partial<Record<Need["code"], string>> = { rollout_partial: "A roll-out", schedule_paused: "A schedule" };
+
+function describeNeeds({ task, needs, gaps }: TaskState, rights: Rights): Tile {
   const title = "Needs a person";
-  const problems = listProblems(state);
-  const [first] = problems;
+  const [first] = needs;
+  // What an operator has left waiting is no problem.
+  const waiting = first && !first.is_urgent && needs.length === 1 && WAITING[first.code];
+  if (first !== undefined && waiting) {
+    return [title, link(linkToSubject(task, first.subject), waiting), keepNumbersWhole(first.sentence)];
+  }
   if (first !== undefined) {
-    const rest = problems.length > 1 && ` and ${problems.length - 1} more`;
-    const count = make("span", { className: "bad" }, counted(problems.length, "problem"));
-    return [title, count, make("span", {}, link(first.href, first.name), rest)];
+    const rest = needs.length > 1 && ` and ${needs.length - 1} more`;
+    const count = make("span", { className: "bad" }, counted(needs.length, "problem"));
+    return [title, count, make("span", {}, link(linkToSubject(task, first.subject), first.subject.name), rest)];
   }
-  if (!isComplete) {
+  if (gaps.length > 0) {
     return [title, "Unknown", ""];
-  }
-  const rollout = state.model?.rollout;
-  if (rollout && awaitsExtension(rollout)) {
-    const note = `Version ${rollout.version} stays at ${rollout.percent}\u00a0% until it is extended or rolled back.`;
-    return [title, link(linkToTask(state.task, "versions"), "A roll-out"), note];
   }
   const checked = rights.operates
     ? "No alarm, failed run, or unhealthy or missing device."

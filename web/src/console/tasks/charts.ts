@@ -4,14 +4,11 @@ import { linkToTask } from "../../links";
 import { type Child, make } from "../../page/elements";
 import { counted } from "../../page/words";
 import { type VersionPoint, versionsChart } from "../chart";
-import type { Device } from "../fleet/fleet";
-import { describeHealth, isAbsentFrom } from "../fleet/words";
 import type { Version } from "../models/models";
 import { rolloutWords } from "../models/words";
-import { measured, plain } from "../numbers";
+import { ago, measured, plain } from "../numbers";
 import { card, hint, link } from "../parts";
-import type { ShownMetric } from "../responses";
-import { findReport, type TaskState } from "./state";
+import type { HealthCount, ShownMetric, TaskFleet, TaskState } from "../responses";
 
 export interface Quality {
   readonly metric: ShownMetric;
@@ -41,14 +38,14 @@ export function traceQuality(versions: readonly Version[]): Quality | null {
   return { metric, isForNewClients, points: points.sort((one, other) => one.version - other.version) };
 }
 
-export function drawQuality({ task, model }: TaskState, versions: readonly Version[]): HTMLElement {
+export function drawQuality({ task, newest, live: served }: TaskState, versions: readonly Version[]): HTMLElement {
   const title = "Quality over versions";
   const quality = traceQuality(versions);
   if (quality === null) {
-    return drawEmpty(title, model === null ? "Each run adds a version to this chart." : "No version was measured.");
+    return drawEmpty(title, newest === null ? "Each run adds a version to this chart." : "No version was measured.");
   }
   const { metric, isForNewClients, points } = quality;
-  const live = model?.endpoint?.version ?? null;
+  const live = served?.version ?? null;
   const name = `${metric.title}${isForNewClients ? " for new clients" : ""}${metric.is_error ? " (lower is better)" : ""}`;
   const spoken = points.map(
     ({ version, value }) =>
@@ -64,8 +61,8 @@ export function drawQuality({ task, model }: TaskState, versions: readonly Versi
 }
 
 /** The kinds of health, from the left of a bar to its right. */
-const HEALTHS = ["healthy", "waiting", "absent", "silent", "unhealthy", "only trains"] as const;
-type Health = (typeof HEALTHS)[number];
+const HEALTHS = ["healthy", "waiting", "absent", "silent", "unhealthy", "only_trains"] as const;
+type Health = HealthCount["health"];
 
 export interface FleetRow {
   /** Null for the devices that run no version. */
@@ -74,64 +71,56 @@ export interface FleetRow {
   readonly parts: readonly (readonly [health: Health, count: number])[];
 }
 
-/** Count a task's devices by the version that they run, the newest first, and by their health. */
-export function countFleet(task: string, devices: readonly Device[]): readonly FleetRow[] {
-  const all = devices.map((device) => {
-    const report = findReport(device, task);
-    if (report === undefined) {
-      return { version: null, health: isAbsentFrom(device, task) ? "absent" : "only trains" };
-    }
-    return { version: report.version, health: describeHealth(device, report)[0] };
-  });
-  const versions = [...new Set(all.map(({ version }) => version))].sort((one, other) => (other ?? 0) - (one ?? 0));
-  return versions.map((version) => {
-    const own = all.filter((one) => one.version === version);
-    const parts = HEALTHS.map((health) => [health, own.filter((one) => one.health === health).length] as const);
-    return { version, total: own.length, parts: parts.filter(([, count]) => count > 0) };
+/** Return a row for each version that devices run, the newest first. Those of a large fleet have no parts. */
+export function listFleetRows({ health, versions }: TaskFleet): readonly FleetRow[] {
+  if (health.length === 0) {
+    return versions.map(({ version, devices }) => ({ version, total: devices, parts: [] }));
+  }
+  return [...new Set(health.map(({ version }) => version))].map((version) => {
+    const own = health.filter((one) => one.version === version);
+    const parts = HEALTHS.flatMap((kind) =>
+      own.filter((one) => one.health === kind).map(({ devices }) => [kind, devices] as const),
+    );
+    return { version, total: own.reduce((sum, { devices }) => sum + devices, 0), parts };
   });
 }
 
-export function drawFleet({ task, devices, model }: TaskState, isSample: boolean): HTMLElement {
+export function drawFleet({ task, rollout, offered }: TaskState, fleet: TaskFleet): HTMLElement {
   const title = "Devices by version and health";
-  const rows = countFleet(task, devices);
-  if (rows.length === 0) {
+  if (fleet.total === 0) {
     return drawEmpty(title, "Devices appear here when they train this task or run its model.");
   }
-  const assigned = model?.rollout?.state === "ROLLING" ? model.rollout.version : null;
+  const assigned = offered?.version;
+  const drawPiece = (look: string, count: number) => {
+    const piece = make("span", { className: look });
+    piece.style.setProperty("--share", String(count / fleet.total));
+    return piece;
+  };
   const drawRow = ({ version, total, parts }: FleetRow) => {
-    const pieces = parts.map(([health, count]) => {
-      const piece = make("span", { className: lookOf(health) });
-      piece.style.setProperty("--share", String(count / devices.length));
-      return piece;
-    });
+    const pieces = parts.map(([health, count]) => drawPiece(lookOf(health), count));
     const name = version === null ? "No version" : `Version ${version}`;
     return make(
       "li",
       {},
-      make(
-        "span",
-        {},
-        make("strong", {}, name),
-        version !== null && version === assigned && make("small", {}, " rolled out"),
-      ),
+      make("span", {}, make("strong", {}, name), version === assigned && make("small", {}, " rolled out")),
       make("span", {}, counted(total, "device")),
-      make("div", { className: "bar" }, ...pieces),
+      make("div", { className: "bar" }, ...(parts.length > 0 ? pieces : [drawPiece("is-counted", total)])),
       make(
         "p",
         {},
         ...parts.map(([health, count]) =>
-          make("span", {}, make("i", { className: lookOf(health) }), `${plain(count)} ${health} `),
+          make("span", {}, make("i", { className: lookOf(health) }), `${plain(count)} ${health.replace("_", " ")} `),
         ),
       ),
     );
   };
-  const rollout = model?.rollout ?? null;
+  const how = fleet.is_exact ? "Counted" : "Estimated from a random sample";
   const offer = rollout?.state === "ROLLING" ? `Version ${rollout.version} is ${rolloutWords(rollout)}.` : null;
   return drawCard(
     title,
     link(linkToTask(task, "clients"), "All devices"),
-    make("ul", { className: "fleet", ariaLabel: title }, ...rows.map(drawRow)),
-    hint(isSample && `This is a random sample of ${counted(devices.length, "device")}. `, offer),
+    make("ul", { className: "fleet", ariaLabel: title }, ...listFleetRows(fleet).map(drawRow)),
+    hint(fleet.counted_at !== null && `${how} ${ago(fleet.counted_at)}. `, offer),
   );
 }
 
@@ -146,7 +135,7 @@ function drawCard(title: string, more: HTMLElement, ...children: readonly Child[
 }
 
 function lookOf(health: Health): string {
-  return `is-${health.replace(" ", "-")}`;
+  return `is-${health.replace("_", "-")}`;
 }
 
 function drawEmpty(title: string, words: string): HTMLElement {

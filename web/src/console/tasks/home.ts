@@ -7,22 +7,14 @@ import { counted } from "../../page/words";
 import { tell } from "../dialog";
 import { ago } from "../numbers";
 import { badge, card, code, command, field, hint, link, type Tone, toolbar, twoLines } from "../parts";
+import type { TaskState } from "../responses";
 import { linkToRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
-import { drawProblems, listProblems } from "./problems";
-import {
-  fetchStates,
-  findLastTraining,
-  findLive,
-  findNewest,
-  findRolledOut,
-  findRunning,
-  hasClients,
-  isBusy,
-  type TaskState,
-} from "./state";
+import { markState } from "./answers";
+import { drawGaps, drawProblems } from "./problems";
+import { fetchStates, isBusy } from "./state";
 import { Slot, Updates } from "./updating";
 import { describeClients, describeResult, findTitle } from "./words";
 
@@ -32,27 +24,25 @@ const MAX_UNFILTERED = 8;
 /** The task with which a deployment comes, in addition to its detectors. */
 const DIGITS = "digits";
 
-/** The states of a task. */
-const TONES = {
-  "needs attention": "bad",
+const TONES: Record<TaskState["condition"], Tone> = {
+  needs_attention: "bad",
   running: "busy",
-  "not promoted": "odd",
-  "ready to train": "plain",
+  unknown: "odd",
   live: "good",
-  "rolled out": "good",
-  "no clients": "plain",
-  "no model": "plain",
-} as const satisfies Record<string, Tone>;
-
-type Condition = keyof typeof TONES;
-type Row = TaskState & { readonly condition: Condition };
+  rolled_out: "good",
+  not_promoted: "odd",
+  ready_to_train: "plain",
+  suspended: "odd",
+  no_clients: "plain",
+  no_model: "plain",
+};
 
 export async function showHome(screen: Screen): Promise<void> {
   const updates = new Updates(screen);
   const notes = new Slot();
   const problems = new Slot();
   const first = card("Make your first task", ...explainNewTask());
-  const table = new Table<Row>("Tasks", COLUMNS, ({ task }) => task);
+  const table = new Table<TaskState>("Tasks", COLUMNS, ({ task }) => task);
   const filter = make("input", { type: "search", autocapitalize: "off", spellcheck: false });
   const search = make("div", { className: "search", role: "search" }, field("Find by name or state", filter));
   const count = make("p", { id: "tasks-count", className: "hint", role: "status" });
@@ -65,12 +55,12 @@ export async function showHome(screen: Screen): Promise<void> {
     screen.rights.runs && explainMissingTask(),
   );
   const add = screen.button("New task", () => tell("Make a task", explainNewTask(), [], screen.signal));
-  let rows: readonly Row[] = [];
+  let rows: readonly TaskState[] = [];
 
   const showRows = () => {
     const wanted = filter.value.trim().toLowerCase();
-    const found = rows.filter(({ task, plan, condition }) =>
-      `${task} ${plan?.title ?? ""} ${condition}`.toLowerCase().includes(wanted),
+    const found = rows.filter((row) =>
+      `${row.task} ${row.title ?? ""} ${nameCondition(row)}`.toLowerCase().includes(wanted),
     );
     table.show(found, { anew: true });
     setText(count, `${wanted === "" ? "" : `${found.length} of `}${counted(rows.length, "task")}.`);
@@ -78,18 +68,17 @@ export async function showHome(screen: Screen): Promise<void> {
   filter.addEventListener("input", showRows);
 
   await updates.follow(async () => {
-    const { tasks, gaps, hasMoreDevices } = await fetchStates(screen.api, screen.rights, null);
+    const { tasks, gaps } = await fetchStates(screen.api, screen.rights, null);
     rows = sortTasks(tasks);
-    const isEmpty = gaps.length === 0 && tasks.every((one) => isIncluded(one.task) && one.runs.length === 0);
+    const isEmpty =
+      gaps.length === 0 &&
+      tasks.every((one) => isIncluded(one.task) && one.latest_run === null && one.running.length === 0);
     first.hidden = !isEmpty || !screen.rights.runs;
     add.hidden = isEmpty || !screen.rights.runs;
     list.hidden = rows.length === 0 && !first.hidden;
     search.hidden = rows.length <= MAX_UNFILTERED;
-    const unlisted = hasMoreDevices
-      ? ["Only the first devices were checked here. Each task's page checks its own devices."]
-      : [];
-    notes.show(make("div", {}, ...[...gaps, ...unlisted].map((gap) => hint(gap))));
-    problems.show(drawProblems(tasks.flatMap(listProblems)));
+    notes.show(drawGaps(gaps));
+    problems.show(drawProblems(tasks));
     showRows();
     return isEmpty || tasks.some(isBusy);
   });
@@ -110,23 +99,8 @@ function explainNewTask(): readonly Child[] {
   ];
 }
 
-/** Return a task's state in a word or two. */
-function describeCondition(state: TaskState): Condition {
-  const { model, plan } = state;
-  if (listProblems(state).length > 0) {
-    return "needs attention";
-  }
-  if (isBusy(state)) {
-    return "running";
-  }
-  if (model !== null) {
-    const withoutLive = findRolledOut(state) === null ? "not promoted" : "rolled out";
-    return findLive(state) === undefined ? withoutLive : "live";
-  }
-  if (plan === null) {
-    return "no model";
-  }
-  return hasClients(plan) ? "ready to train" : "no clients";
+function nameCondition({ condition }: TaskState): string {
+  return condition.replaceAll("_", " ");
 }
 
 function isIncluded(task: string): boolean {
@@ -137,44 +111,49 @@ function isIncluded(task: string): boolean {
  * Sort tasks by name, within four groups: those that need attention, running ones, the user's others,
  * and included ones.
  */
-function sortTasks(tasks: readonly TaskState[]): Row[] {
-  const findGroup = ({ task, condition }: Row) =>
-    [condition === "needs attention", condition === "running", !isIncluded(task), true].indexOf(true);
-  return tasks
-    .map((state) => ({ ...state, condition: describeCondition(state) }))
-    .sort(
-      (one, other) =>
-        findGroup(one) - findGroup(other) || one.task.localeCompare(other.task, undefined, { numeric: true }),
-    );
+function sortTasks(tasks: readonly TaskState[]): TaskState[] {
+  const findGroup = ({ task, condition }: TaskState) =>
+    [condition === "needs_attention", condition === "running", !isIncluded(task), true].indexOf(true);
+  return [...tasks].sort(
+    (one, other) =>
+      findGroup(one) - findGroup(other) || one.task.localeCompare(other.task, undefined, { numeric: true }),
+  );
 }
 
-const COLUMNS: readonly Column<Row>[] = [
+const COLUMNS: readonly Column<TaskState>[] = [
   {
     title: "Task",
-    cell: ({ task, plan }) =>
-      twoLines(link(linkToTask(task), task), isPretrainedTask(task) ? "Pretrained detector" : findTitle(plan)),
+    cell: (state) =>
+      twoLines(
+        link(linkToTask(state.task), state.task),
+        isPretrainedTask(state.task) ? "Pretrained detector" : findTitle(state),
+      ),
   },
-  { title: "State", cell: ({ condition }) => badge(condition, TONES[condition]) },
+  { title: "State", cell: (state) => markState(badge(nameCondition(state), TONES[state.condition]), state) },
   { title: "Model", cell: drawModel },
-  { title: "Clients", cell: ({ plan }) => (plan && describeClients(plan)) || null },
+  { title: "Clients", cell: (state) => describeClients(state) || null },
   { title: "Latest run", look: "wide", cell: drawRun },
 ];
 
-function drawModel(state: TaskState): Child {
-  const live = findLive(state);
-  const shown = live ?? findNewest(state);
-  if (shown === undefined) {
+/** Show the version that is in use: the live one, or else the one on the devices. Without either, the newest. */
+function drawModel({ live, offered, newest }: TaskState): Child {
+  const shown = live ?? offered ?? newest;
+  if (shown === null) {
     return null;
   }
+  const others = [
+    offered !== null && offered.version !== shown.version && `devices: ${offered.version}`,
+    newest !== null && newest.version !== shown.version && `newest: ${newest.version}`,
+  ].filter(Boolean);
   return twoLines(
-    `Version ${shown.version}${shown === findNewest(state) ? "" : ` (newest: ${state.model?.newest})`}`,
+    `Version ${shown.version}${others.length > 0 ? ` (${others.join(", ")})` : ""}`,
     shown.result && describeResult(shown.result),
   );
 }
 
-function drawRun(state: TaskState): Child {
-  const run = findRunning(state) ?? findLastTraining(state);
-  if (run === undefined) {
+function drawRun({ running, latest_run: latest }: TaskState): Child {
+  const run = running[0]?.run ?? latest;
+  if (run === null) {
     return null;
   }
   const [status] = describeStatus(run);

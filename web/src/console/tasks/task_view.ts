@@ -8,17 +8,18 @@ import { Devices } from "../fleet/fleet";
 import { compareVersions } from "../models/comparing";
 import { Models, type Version } from "../models/models";
 import { askSchedule } from "../models/schedule_form";
-import { askPromotion, askRollout, findVersionInUse } from "../models/version_dialogs";
+import { askPromotion, askRollout } from "../models/version_dialogs";
 import { describeNewRollout, withWarning } from "../models/words";
-import { card, hint, link, statusLine, withCode } from "../parts";
-import type { Comparison } from "../responses";
+import { keepNumbersWhole } from "../numbers";
+import { card, link, statusLine, withCode } from "../parts";
+import type { NextStep, TaskState } from "../responses";
 import type { Screen } from "../screen";
 import { drawAnswers } from "./answers";
 import { drawFleet, drawQuality } from "./charts";
 import { explainMissingTask } from "./home";
-import { type Change, chooseStep, type Step } from "./next_step";
-import { drawProblems, listProblems } from "./problems";
-import { fetchStates, findLive, hasClients, isBusy, type TaskState } from "./state";
+import { type Change, findChange, linkToStep, nameAction } from "./next_step";
+import { describeNeed, drawGaps, drawProblems } from "./problems";
+import { fetchStates, isBusy } from "./state";
 import { Slot, Updates } from "./updating";
 import { findTitle } from "./words";
 
@@ -37,6 +38,7 @@ class TaskView {
     charts: new Slot(),
   };
   #canRollOut = false;
+  /** The version whose comparison the user has opened. Some cannot be measured, so that step is offered only once. */
   #compared: number | null = null;
 
   constructor(
@@ -55,10 +57,10 @@ class TaskView {
   /** Fetch and show the task's state. Returns whether it is about to change. */
   async #refresh(): Promise<boolean> {
     const { api, rights } = this.screen;
-    const { tasks, gaps, canRollOut, hasMoreDevices } = await fetchStates(api, rights, this.task);
+    const states = await fetchStates(api, rights, this.task);
+    const { tasks, gaps } = states;
     const [state] = tasks;
-    const notes = [findTitle(state?.plan ?? null), ...gaps].filter((note) => note !== null);
-    this.#slots.notes.show(make("div", {}, ...notes.map((note) => hint(note))));
+    this.#slots.notes.show(drawGaps(gaps, state === undefined ? null : findTitle(state)));
     if (state === undefined) {
       const title = rights.runs && gaps.length === 0 ? `There is no task ${this.task}` : `${this.task} has no model`;
       this.#slots.step.show(
@@ -66,35 +68,27 @@ class TaskView {
       );
       return false;
     }
-    const [versions, comparison] = await Promise.all([this.#fetchVersions(state), this.#compareNewest(state)]);
-    this.#canRollOut = canRollOut;
-    const step = chooseStep({ state, rights, canRollOut, comparison, compared: this.#compared });
-    this.#slots.step.show(this.#drawStep(step));
-    this.#slots.answers.show(drawAnswers(state, rights, gaps.length === 0));
-    this.#slots.problems.show(drawProblems(listProblems(state).filter(({ words }) => words !== step.why)));
-    const fleet = rights.operates && drawFleet(state, hasMoreDevices);
+    const { next_step: next, step_without_comparison: following, needs, devices } = state;
+    const versions = state.newest === null ? [] : (await this.#models.versions(this.task, null)).versions;
+    this.#canRollOut = states.can_roll_out;
+    const step = following !== null && next.subject.version === this.#compared ? following : next;
+    this.#slots.step.show(this.#drawStep(step, state));
+    this.#slots.answers.show(drawAnswers(state, rights, states.has_endpoints));
+    // The step shows the first need.
+    this.#slots.problems.show(drawProblems([{ ...state, needs: needs.slice(step.code === "solve_problem" ? 1 : 0) }]));
+    const fleet = devices !== null && drawFleet(state, devices);
     this.#slots.charts.show(make("div", { className: "task-charts" }, drawQuality(state, versions), fleet));
-    const awaitsDevices = state.devices.some(({ models }) => models.some(({ health }) => health === "waiting"));
-    return isBusy(state) || awaitsDevices || (state.plan !== null && !hasClients(state.plan));
+    return isBusy(state);
   }
 
-  /** Fetch the newest page of versions. */
-  async #fetchVersions({ model }: TaskState): Promise<readonly Version[]> {
-    return model === null ? [] : (await this.#models.versions(this.task, null)).versions;
-  }
-
-  async #compareNewest(state: TaskState): Promise<Comparison | null> {
-    const { model } = state;
-    return model === null || findLive(state)?.version === model.newest
-      ? null
-      : this.#models.compare(this.task, model.newest, findVersionInUse(model, model.newest));
-  }
-
-  #drawStep({ title, why, action, to }: Step): HTMLElement {
+  #drawStep(step: NextStep, { needs: [need] }: TaskState): HTMLElement {
+    const { title, code, sentence } = step;
+    const why = code === "solve_problem" && need !== undefined ? describeNeed(need) : keepNumbersWhole(sentence);
+    const change = findChange(step);
     const control =
-      typeof to === "string"
-        ? link(to, action, "button primary")
-        : this.screen.button(action, () => this.#change(to), { look: "primary" });
+      change === undefined
+        ? link(linkToStep(this.task, step), nameAction(step), "button primary")
+        : this.screen.button(nameAction(step), () => this.#change(change, step), { look: "primary" });
     const words = make(
       "div",
       {},
@@ -106,19 +100,19 @@ class TaskView {
   }
 
   /** Open the dialog of a change, and then show the state that it has led to. */
-  async #change(to: Change): Promise<void> {
-    if (to.change === "compare") {
-      await compareVersions(this.screen, this.#models, this.task, to.version, to.beside);
-      this.#compared = to.version;
-    } else if ("version" in to) {
-      const version = await this.#models.version(this.task, to.version);
-      if (version !== null) {
-        await (to.change === "promote" ? this.#promote(version) : this.#rollOut(version));
-      }
-    } else if (to.change === "add devices") {
+  async #change(change: Change, { subject: { version: number }, beside }: NextStep): Promise<void> {
+    if (change === "compare" && number !== null && beside !== null) {
+      await compareVersions(this.screen, this.#models, this.task, number, beside);
+      this.#compared = number;
+    } else if (change === "add_devices") {
       await enrolDevices(this.screen, new Devices(this.screen.api), this.task);
-    } else {
+    } else if (change === "set_schedule") {
       await this.#setSchedule();
+    } else if (number !== null) {
+      const version = await this.#models.version(this.task, number);
+      if (version !== null) {
+        await (change === "promote" ? this.#promote(version) : this.#rollOut(version));
+      }
     }
     await this.#refresh();
   }

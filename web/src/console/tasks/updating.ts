@@ -26,6 +26,18 @@ export class Slot {
   }
 }
 
+/** Tells whether a response differs from the last one, so that an unchanged view is left as it is. */
+export class LastShown {
+  #text: string | undefined;
+
+  /** Remember these values, and return true if they are new. */
+  differsFrom(...values: readonly unknown[]): boolean {
+    const before = this.#text;
+    this.#text = JSON.stringify(values, (_, value: unknown) => (value instanceof Map ? [...value] : value));
+    return this.#text !== before;
+  }
+}
+
 export class Updates {
   /** Says so while the service cannot be reached. */
   readonly status = statusLine("updates-status");
