@@ -1,12 +1,15 @@
 """The screens that show a task's state: their requests, that they stay current, and that the command agrees."""
 
 import re
+from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import Page, expect
 
 import edgetrain
+from edgetrain.common import row_keys
+from edgetrain.storage.rows import TableRows
 from tests.helpers.browser.site import Open, Site
 from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.player import TASK, Player
@@ -30,9 +33,11 @@ def update(tab: Page) -> None:
 
 def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions: list[int]) -> None:
     tab = see(person=site.operator).page
+    tab.clock.install()
     tab.goto(f"{site.url}/#changes")
     expect(tab.locator("#at-changes .card").first).to_be_visible()
     tab.wait_for_load_state("networkidle")
+    tab.clock.pause_at(datetime.now(UTC) + timedelta(seconds=1))  # so that a slow machine counts no update
     asked: list[str] = []
     tab.on("request", lambda request: asked.append(urlsplit(request.url).path) if "/api/" in request.url else None)
     of_versions = {"/api/state", f"/api/models/{TASK}/versions"}
@@ -48,7 +53,7 @@ def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions:
         asked.clear()
         tab.goto(f"{site.url}/#{link}")
         expect(tab.locator(part).first).to_contain_text(words)
-        assert sorted(asked) == sorted(paths), link
+        assert sorted(asked) == sorted(paths), (link, asked)
 
 
 def test_versions_follows_a_schedule_and_a_rollback_and_the_command_agrees(
@@ -82,6 +87,9 @@ def test_versions_follows_a_schedule_and_a_rollback_and_the_command_agrees(
         assert shell.json("tasks", "state", TASK) == response.value.json()
     finally:
         deployment.schedules.remove(TASK)
+        # Other tests expect a task without a roll-out.
+        table = TableRows(site.api.cloud.connection.client("dynamodb"), site.api.outputs.ledger_table)
+        table.delete(row_keys.DYNAMO_ROLLOUTS, TASK)
 
 
 def test_the_list_and_the_overview_show_the_offered_version_and_a_suspended_fleet(site: Site, see: Open) -> None:

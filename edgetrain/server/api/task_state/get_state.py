@@ -5,10 +5,10 @@ import logging
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import is_admin, is_operator
 from edgetrain.server.api.http import Request, Response, fresh, read_query
+from edgetrain.server.api.queries import StateQuery
 from edgetrain.server.api.task_state.facts import Rights
 from edgetrain.server.api.task_state.messages import Gap
 from edgetrain.server.api.task_state.reading import StateReader
-from edgetrain.server.api.task_state.routes import StateQuery
 
 logger = logging.getLogger(__name__)
 

@@ -147,11 +147,15 @@ function linkToWork(task: string, { kind, id, run }: Work): HTMLElement {
 
 const WAITING: Partial<Record<Need["code"], string>> = { rollout_partial: "A roll-out", schedule_paused: "A schedule" };
 
+/** Name the only need, if an operator has left it waiting. That is no problem, and the tile says all about it. */
+export function nameWaiting([first, ...others]: readonly Need[]): string | undefined {
+  return first === undefined || first.is_urgent || others.length > 0 ? undefined : WAITING[first.code];
+}
+
 function describeNeeds({ task, needs, gaps }: TaskState, rights: Rights): Tile {
   const title = "Needs a person";
   const [first] = needs;
-  // What an operator has left waiting is no problem.
-  const waiting = first && !first.is_urgent && needs.length === 1 && WAITING[first.code];
+  const waiting = nameWaiting(needs);
   if (first !== undefined && waiting) {
     return [title, link(linkToSubject(task, first.subject), waiting), keepNumbersWhole(first.sentence)];
   }

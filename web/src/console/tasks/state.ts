@@ -25,12 +25,11 @@ export function lacks({ gaps }: { readonly gaps: readonly Gap[] }, ...sources: r
 }
 
 /** Return true if a task's state is about to change without the user. */
-export function isBusy({ running, rollout, devices, next_step: step, gaps }: TaskState): boolean {
+export function isBusy({ running, rollout, devices, gaps }: TaskState): boolean {
   return (
     running.length + gaps.length > 0 ||
     (rollout?.state === "ROLLING" && rollout.stages?.is_complete === false) ||
-    (devices?.health.some(({ health }) => health === "waiting") ?? false) ||
-    step.code === "add_devices"
+    (devices?.health.some(({ health }) => health === "waiting") ?? false)
   );
 }
 

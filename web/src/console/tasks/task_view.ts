@@ -14,7 +14,7 @@ import { keepNumbersWhole } from "../numbers";
 import { card, link, statusLine, withCode } from "../parts";
 import type { NextStep, TaskState } from "../responses";
 import type { Screen } from "../screen";
-import { drawAnswers } from "./answers";
+import { drawAnswers, nameWaiting } from "./answers";
 import { drawFleet, drawQuality } from "./charts";
 import { explainMissingTask } from "./home";
 import { type Change, findChange, linkToStep, nameAction } from "./next_step";
@@ -74,11 +74,11 @@ class TaskView {
     const step = following !== null && next.subject.version === this.#compared ? following : next;
     this.#slots.step.show(this.#drawStep(step, state));
     this.#slots.answers.show(drawAnswers(state, rights, states.has_endpoints));
-    // The step shows the first need.
-    this.#slots.problems.show(drawProblems([{ ...state, needs: needs.slice(step.code === "solve_problem" ? 1 : 0) }]));
+    const isFirstShown = step.code === "solve_problem" || nameWaiting(needs) !== undefined;
+    this.#slots.problems.show(drawProblems([{ ...state, needs: needs.slice(isFirstShown ? 1 : 0) }]));
     const fleet = devices !== null && drawFleet(state, devices);
     this.#slots.charts.show(make("div", { className: "task-charts" }, drawQuality(state, versions), fleet));
-    return isBusy(state);
+    return isBusy(state) || step.code === "add_devices";
   }
 
   #drawStep(step: NextStep, { needs: [need] }: TaskState): HTMLElement {
