@@ -29,7 +29,7 @@ from edgetrain.server.state.run_numbers import (
     number_runs,
     place_run,
 )
-from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
+from edgetrain.storage.rows import BODY, WRITES_AT_ONCE, TableRows
 
 #: A repeated StartRun looks among this many of its task's newest numbers for one that it has claimed already.
 RECENT_NUMBERS: Final = 100
@@ -74,6 +74,10 @@ class RunIndex:
             raise _not_listed(after)
         start = 0 if after is None else run_ids.index(after) + 1
         return RunPage(run_ids[start : start + limit], start + limit < len(run_ids), len(run_ids))
+
+    def list_newest(self, limit: int) -> dict[str, list[str]]:
+        """Return what the first `page` of each task has, by task."""
+        return _group_by_task(reversed(number_runs(self._list_rows()).values()), limit)
 
 
 class _Count(Contract):
@@ -154,6 +158,18 @@ class StoredRunIndex(RunIndex):
         counts = self._rows.all(INDEX, _Count, row_keys.dynamo_run_count(task))
         return RunPage([place.run_id for place in places], following is not None, sum(count.runs for count in counts))
 
+    def list_newest(self, limit: int) -> dict[str, list[str]]:
+        """See `RunIndex`. A task's count is its highest number, so all tasks' places are read together."""
+        if not self._is_complete():
+            return super().list_newest(limit)
+        prefix = row_keys.dynamo_run_count(None)
+        wanted = []
+        for item in self._rows.items(INDEX, prefix):
+            task = item["SK"]["S"].removeprefix(prefix).removesuffix("#")
+            numbers = range(_Count.model_validate_json(item[BODY]["S"]).runs, 0, -1)[:limit]
+            wanted += [(INDEX, row_keys.dynamo_run_number(task, number)) for number in numbers]
+        return _group_by_task(self._rows.get_many(wanted, RunPlace), limit)
+
     def _is_complete(self) -> bool:
         """Return whether `add_earlier` has finished. That cannot be undone, so True is remembered."""
         if not self._was_complete:
@@ -200,6 +216,15 @@ class StoredRunIndex(RunIndex):
 def _is_listed(place: RunPlace, task: str | None) -> bool:
     """Return whether a run is in the list of `task`, or of all tasks for None. A comparison is in no list."""
     return place.caused_by is None and task in (None, place.task)
+
+
+def _group_by_task(newest_first: Iterable[RunPlace], limit: int) -> dict[str, list[str]]:
+    """Return the ids of each task's first `limit` runs, without comparisons."""
+    by_task: dict[str, list[str]] = {}
+    for place in newest_first:
+        if place.caused_by is None:
+            by_task.setdefault(place.task, []).append(place.run_id)
+    return {task: run_ids[:limit] for task, run_ids in by_task.items()}
 
 
 def _not_listed(run_id: str) -> RunNotFound:

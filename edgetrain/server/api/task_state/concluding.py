@@ -47,17 +47,19 @@ def conclude(facts: Facts, rights: Rights, abilities: Abilities) -> TaskState:
 def _list_attempts(facts: Facts, running: tuple[Work, ...]) -> Iterator[Work]:
     """Yield the attempts in progress that are between their runs, so that nobody is advised to do their work."""
     ids = {work.id for work in running}
-    for schedule in (entry.schedule for entry in facts.schedules):
+    for entry in facts.schedules:
+        schedule = entry.schedule
         attempt = schedule.current
         if attempt is None or schedule.is_restored or attempt.phase not in PHASES:
             continue
         if ids.isdisjoint((attempt.id, *attempt.evaluations)):
+            waiting = None if schedule.is_paused else entry.waiting
             yield Work(
                 kind="attempt",
                 id=attempt.id,
                 name="A scheduled attempt",
                 started_at=attempt.due_at,
-                sentence=PHASES[attempt.phase],
+                sentence=PHASES[attempt.phase] if waiting is None else waiting.sentence,
                 version=attempt.version,
             )
 

@@ -1,20 +1,16 @@
 """Read the devices of a task's state. A large fleet is never sampled here: its numbers are WatchFleet's summary."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from edgetrain import limits
 from edgetrain.common.text.figures import counted
-from edgetrain.contracts import Rollout
 from edgetrain.contracts.devices import DeviceHealth
 from edgetrain.contracts.fleet_summary import FleetSummary
-from edgetrain.federated.fleet.health import assess_health
 from edgetrain.server.api.task_state import words
 from edgetrain.server.api.task_state.facts import FleetFacts
 from edgetrain.server.api.task_state.messages import FleetHealth, HealthCount, Need, NeedCode, Subject, TaskFleet
-from edgetrain.server.state.fleet.devices import DeviceStore
-from edgetrain.server.state.fleet.task_devices import TaskDevice
+from edgetrain.server.state.fleet.task_devices import TaskDevice, TaskDevices
 
 #: The kinds of health that need a person.
 TROUBLES: Final[Mapping[FleetHealth, NeedCode]] = {
@@ -25,14 +21,10 @@ TROUBLES: Final[Mapping[FleetHealth, NeedCode]] = {
 ADVICE: Final = "Check that it runs, and has a network."
 
 
-def read_fleet(devices: DeviceStore, task: str, rollout: Rollout | None, now: float) -> FleetFacts:
+def read_fleet(devices: TaskDevices, task: str, now: float) -> FleetFacts:
     """Return a task's devices. Only those of a small fleet are judged one by one."""
-    summary = devices.task_devices.summary(task, now)
-    health: tuple[HealthCount, ...] = ()
-    if summary.is_exact and 0 < summary.total <= limits.SMALL_FLEET_DEVICES:
-        health, needs = _judge_each(devices, task, rollout, now)
-    else:
-        needs = tuple(_describe_groups(task, summary))
+    summary, each = devices.examine(task, now)
+    health, needs = _judge_each(each) if each else ((), tuple(_describe_groups(task, summary)))
     shown = TaskFleet(
         total=summary.total,
         suspended=summary.suspended,
@@ -40,23 +32,19 @@ def read_fleet(devices: DeviceStore, task: str, rollout: Rollout | None, now: fl
         versions=summary.versions,
         health=health,
         examples=summary.examples,
-        counted_at=summary.made_at if summary.total > limits.SMALL_FLEET_DEVICES else None,
+        counted_at=summary.made_at if summary.total and not each else None,
     )
     return FleetFacts(training=summary.training, may_train=summary.may_train, shown=shown, needs=needs)
 
 
 def _judge_each(
-    devices: DeviceStore, task: str, rollout: Rollout | None, now: float
+    each: Sequence[tuple[TaskDevice, DeviceHealth | None]],
 ) -> tuple[tuple[HealthCount, ...], tuple[Need, ...]]:
     """Return the numbers of a small fleet's devices by version and health, and a need for each troubled one."""
-    sample = devices.task_devices.sample(task, now, size=limits.SMALL_FLEET_DEVICES)
-    sources = devices.monitoring.find_sources(sample.reports)
     counts = Counter[tuple[int | None, FleetHealth]]()
     needs = []
-    for device in sorted(sample.devices, key=lambda one: one.row.name):
+    for device, assessed in sorted(each, key=lambda pair: pair[0].row.name):
         report = device.report
-        source = sources.get((device.row.device, task))
-        assessed = None if report is None else assess_health(report, rollout, now, source)
         health = _choose_health(device, assessed)
         counts[None if report is None else report.report.version, health] += 1
         if health in TROUBLES:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts.drift import Attention
-from edgetrain.contracts.schedules import TaskSchedule
+from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.task_state import words
 from edgetrain.server.api.task_state.facts import Facts, is_advancing
 from edgetrain.server.api.task_state.messages import Need, NeedCode, Subject
@@ -13,7 +13,7 @@ from edgetrain.server.state.schedule_attention import PROBLEMS, SUBJECTS
 
 def list_needs(facts: Facts) -> tuple[Need, ...]:
     """Return a task's needs, the urgent ones first."""
-    of_schedules = [need for entry in facts.schedules for need in _check_schedule(entry.schedule)]
+    of_schedules = [need for entry in facts.schedules for need in _check_schedule(entry)]
     # The stored entry of a task's schedules has the same findings, worded for an alarm's mail, with commands.
     is_repeated = any(need.is_urgent for need in of_schedules)
     attention = [one for one in facts.attention if one.kind != "schedule" or not is_repeated]
@@ -46,8 +46,9 @@ def _describe_attention(attention: Attention) -> Need:
     )
 
 
-def _check_schedule(schedule: TaskSchedule) -> Iterator[Need]:
-    """Yield a pause, and an attempt that still needs attention. An operator's own pause is not urgent."""
+def _check_schedule(entry: ScheduleEntry) -> Iterator[Need]:
+    """Yield a pause, and an attempt or a wait that needs a person. An operator's own pause is not urgent."""
+    schedule = entry.schedule
     subject = words.name_schedule(schedule.task, schedule.name)
     who = SUBJECTS[schedule.name]
     if schedule.is_paused and schedule.is_paused_by_operator:
@@ -64,6 +65,8 @@ def _check_schedule(schedule: TaskSchedule) -> Iterator[Need]:
         sentence = words.end_sentence(f"{who} {PROBLEMS[str(problem.outcome)]}{version}: {problem.why}")
         since = schedule.problem_since or problem.due_at
         yield Need(code="schedule_problem", subject=subject, sentence=sentence, is_urgent=True, since=since)
+    elif entry.waiting is not None and entry.waiting.needs_person and not schedule.is_paused:
+        yield Need(code="schedule_waits", subject=subject, sentence=entry.waiting.sentence, is_urgent=True)
 
 
 def _check_rollout(facts: Facts) -> Iterator[Need]:
@@ -83,7 +86,10 @@ def _check_rollout(facts: Facts) -> Iterator[Need]:
             # A newer version may be the remedy.
             is_urgent=newest is None or newest.version == rollout.version,
         )
-    elif rollout.percent < 100 and not is_advancing(rollout):
+    elif is_advancing(rollout):
+        if rollout.waiting is not None and rollout.waiting.needs_person:
+            yield Need(code="rollout_waits", subject=subject, sentence=rollout.waiting.sentence, is_urgent=True)
+    elif rollout.percent < 100:
         sentence = f"Version {rollout.version} stays at {rollout.percent} % until it is extended or rolled back."
         yield Need(code="rollout_partial", subject=subject, sentence=sentence)
 

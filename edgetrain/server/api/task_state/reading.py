@@ -15,11 +15,11 @@ from typing import Final
 
 from edgetrain import keys, limits
 from edgetrain.common.at_once import map_at_once
-from edgetrain.contracts import DataIndex, DatasetPointer, Manifest, ProgramPointer, Rollout, SiteRow, TaskSpec
+from edgetrain.contracts import DataIndex, DatasetPointer, Manifest, ProgramPointer, Rollout, RunRow, SiteRow, TaskSpec
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.contracts.drift import Attention, Monitoring
 from edgetrain.contracts.schedules import ScheduleEntry
-from edgetrain.errors import RequestRefused
+from edgetrain.errors import ObjectNotFound, RequestRefused
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import VersionSummary
 from edgetrain.server.api.models.summaries import summarise_version
@@ -43,8 +43,10 @@ from edgetrain.storage.base import find_record, read_record
 
 #: Sources or tasks that are read concurrently.
 AT_ONCE: Final = 10
-#: The number of titles, and of data sets' sizes, that a warm function remembers. Their objects never change.
+#: The number of titles, and of data sets' sizes, that a warm function remembers.
 REMEMBERED: Final = 512
+#: A task's title is read again after this time, because a new program may change it.
+TITLE_SECONDS: Final = 300
 #: What each source is called in the sentence of a gap.
 SOURCES: Final[Mapping[Source, str]] = {
     "versions": "Versions",
@@ -92,6 +94,7 @@ class _Shared:
     with_versions: frozenset[str]
     with_programs: frozenset[str]
     rollouts: Sequence[Rollout]
+    recent: Sequence[RunRow]
     running: Sequence[RunState]
     work: Sequence[tuple[str, Work]]
     sites: Sequence[SiteRow]
@@ -111,7 +114,7 @@ class StateReader:
         self._clock = clock
         self._work = WorkReader(sources, clock)
         self._catalogue = Catalogue(sources.models, clock)
-        self._title = lru_cache(REMEMBERED)(lambda key: read_record(sources.models, key, TaskSpec).title)
+        self._title = lru_cache(REMEMBERED)(self._read_title)
         self._imported = lru_cache(REMEMBERED)(lambda key: len(read_record(sources.data, key, DataIndex).clients))
 
     def read(
@@ -164,6 +167,7 @@ class StateReader:
             with_versions = pool.submit(self._catalogue.list_tasks)
             with_programs = pool.submit(lambda: [*sources.models.list_folders(keys.PROGRAMS_PREFIX)])
             rollouts = begin("rollouts", devices.rollouts, True)
+            recent = begin("runs", partial(self._work.list_recent_runs, task), True)
             running = begin("runs", self._work.list_running_runs, True)
             trainings = begin("trainings", self._work.list_trainings, rights.runs)
             promotions = begin("promotions", self._work.list_promotions, rights.release)
@@ -174,6 +178,7 @@ class StateReader:
             with_versions=frozenset(with_versions.result()),
             with_programs=frozenset(with_programs.result()),
             rollouts=rollouts(),
+            recent=recent(),
             running=running(),
             work=[*trainings(), *promotions()],
             sites=[row for row in sites() if row.left_at is None and row.suspended_at is None],
@@ -188,14 +193,17 @@ class StateReader:
         versions = VersionFacts()
         if task in shared.with_versions:
             versions = gaps.read("versions", partial(self._read_versions, task, rollout), versions)
-        runs = gaps.read("runs", partial(self._work.read_runs, task, shared.running, admin=rights.runs), RunFacts())
+        read_runs = partial(self._work.read_runs, task, shared.recent, shared.running, admin=rights.runs)
+        runs = gaps.read("runs", read_runs, RunFacts())
         fleet = None
         if rights.runs or rights.fleet:
-            fleet = gaps.read("devices", partial(read_fleet, self._sources.devices, task, rollout, self._clock()), None)
+            fleet = gaps.read(
+                "devices", partial(read_fleet, self._sources.devices.task_devices, task, self._clock()), None
+            )
         title = None
         clients = None
         if rights.runs and task in shared.with_programs:
-            title = gaps.read("clients", partial(self._read_title, task), None)
+            title = gaps.read("clients", partial(self._find_title, task), None)
         if title is not None and fleet is not None:
             clients = gaps.read("clients", partial(self._read_clients, task, shared.sites, fleet), None)
         return Facts(
@@ -250,10 +258,18 @@ class StateReader:
         manifest = self._find_manifest(task, version)
         return None if manifest is None else read_monitoring(self._sources.devices.monitoring, manifest)
 
-    def _read_title(self, task: str) -> str | None:
-        """Return the title in a task's current program, or None if it has no program."""
-        program = find_record(self._sources.models, keys.program_pointer(task), ProgramPointer)
-        return None if program is None else self._title(file_of(program, keys.SPEC_FILE).key)
+    def _find_title(self, task: str) -> str | None:
+        """Return the title in a task's current program, or None if it has no program. None is not remembered."""
+        try:
+            return self._title(task, int(self._clock() // TITLE_SECONDS))
+        except ObjectNotFound:
+            return None
+
+    def _read_title(self, task: str, _moment: int) -> str:
+        """Read a task's title. `_moment` is only there to be part of the cache key."""
+        models = self._sources.models
+        program = read_record(models, keys.program_pointer(task), ProgramPointer)
+        return read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).title
 
     def _read_clients(self, task: str, sites: Sequence[SiteRow], fleet: FleetFacts) -> TaskClients:
         pointer = find_record(self._sources.data, keys.dataset_pointer(task), DatasetPointer)

@@ -67,10 +67,9 @@ def _follow_work(situation: Situation) -> NextStep | None:
 
 def _follow_stages(situation: Situation) -> NextStep | None:
     rollout = situation.facts.rollout
-    if rollout is None or rollout.stages is None or not is_advancing(rollout):
+    if rollout is None or not is_advancing(rollout):
         return None
-    lack = rollout.stages.waits_for
-    progress = "The stages advance automatically." if lack is None else words.end_sentence(f"It waits: {lack}")
+    progress = "The stages advance automatically." if rollout.waiting is None else rollout.waiting.sentence
     title = f"Version {rollout.version} is being rolled out"
     sentence = f"It is {words.describe_share(rollout)}. {progress}"
     return _step("follow_rollout", words.name_rollout(rollout), title, sentence)

@@ -45,10 +45,18 @@ class WorkReader:
                 states.append(self._runs.state(named or execution.arn.rpartition(":")[2]))
         return states
 
-    def read_runs(self, task: str, listed: Sequence[RunState], *, admin: bool) -> RunFacts:
-        """Return a task's runs. `listed` is the result of `list_running_runs`."""
-        page = self._runs.index.page(task, after=None, limit=RECENT_RUNS)
-        rows = [row for row in self._runs.find_rows(page.run_ids) if row.deleted_at is None]
+    def list_recent_runs(self, task: str | None) -> list[RunRow]:
+        """Return the newest runs of one task, or of each. A task's newest run comes before its others."""
+        index = self._runs.index
+        if task is None:
+            run_ids = [run_id for of_task in index.list_newest(RECENT_RUNS).values() for run_id in of_task]
+        else:
+            run_ids = index.page(task, after=None, limit=RECENT_RUNS).run_ids
+        return [row for row in self._runs.find_rows(run_ids) if row.deleted_at is None]
+
+    def read_runs(self, task: str, recent: Sequence[RunRow], listed: Sequence[RunState], *, admin: bool) -> RunFacts:
+        """Return a task's runs, from the results of `list_recent_runs` and `list_running_runs`."""
+        rows = [row for row in recent if row.task == task]
         training = next((row for row in rows if row.rounds), None)
         # Step Functions lists an execution only some time after its start, so the recent rows are asked, too.
         wanted = [row for row in rows if row.status == "RUNNING" or row is training or row is rows[0]]

@@ -180,11 +180,17 @@ class TaskDevices:
 
         Until WatchFleet has stored one, it is estimated from a small sample. The caller needs `READS_FLEET_SUMMARY`.
         """
+        return self.examine(task, now)[0]
+
+    def examine(self, task: str, now: float) -> tuple[FleetSummary, list[tuple[TaskDevice, DeviceHealth | None]]]:
+        """Return the `summary`, and of a small fleet also each device, with its health if it has reported."""
         pages, stored = self._look_up(task, now)
         if stored is not None:
-            return stored.summary
+            return stored.summary, []
         sample = self._read_sample(task, pages, now)
-        return _summarize(sample, *self._assess(task, sample, now), now)
+        health, sharing = self._assess(task, sample, now)
+        each = [(one, health.get(one.row.device)) for one in sample.devices] if _is_whole(pages) else []
+        return _summarize(sample, health, sharing, now), each
 
     def count(self, task: str, now: float) -> DeviceCount:
         """Return the main numbers of `summary`, with fewer reads and grants."""

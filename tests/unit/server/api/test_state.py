@@ -137,6 +137,7 @@ def test_a_long_run_is_found_behind_a_page_of_newer_ones_and_the_reads_do_not_gr
         state = world.state()
         assert [(work["id"], work["name"]) for work in state.running] == [("long", "Run 1")]
         assert state.latest_run["run_id"] == f"run-{numbers[-1]}"
+        assert world.ask("GET", "/state").json["tasks"][0] == vars(state)
         return len(world.cloud.table.reads), len(world.cloud.versions.read)
 
     world.add_run("long", "RUNNING")

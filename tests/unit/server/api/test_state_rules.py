@@ -8,6 +8,7 @@ from edgetrain.contracts.devices import StagePlan, Stages
 from edgetrain.contracts.drift import Attention
 from edgetrain.contracts.schedules import Attempt
 from edgetrain.contracts.verdicts import Comparison
+from edgetrain.contracts.waiting import WaitReason
 from edgetrain.server.api.task_state.facts import Abilities, Rights
 from edgetrain.server.api.task_state.messages import Gap, Work
 from tests.helpers.fakes.task_facts import (
@@ -136,6 +137,19 @@ def test_urgent_needs_come_first_each_with_its_subject():
         ("still_served", "version", 2, False),
     ]
     assert needs[-1].sentence.endswith("Promote version 1.")
+
+
+@pytest.mark.parametrize(
+    ("needs_person", "needs", "step"),
+    [(True, ["schedule_waits", "rollout_waits"], "solve_problem"), (False, [], "follow_rollout")],
+)
+def test_a_wait_is_shown_with_its_reason_and_is_a_need_if_only_a_person_can_end_it(needs_person, needs, step):
+    waiting = WaitReason(code="sharing", sentence="It waits for counts.", needs_person=needs_person)
+    (entry,) = with_schedule()["schedules"]
+    facts = with_versions(2, 1, offer(2, percent=10, stages=STAGES, waiting=waiting))
+    state = state_of(facts | {"schedules": (entry.model_copy(update={"waiting": waiting}),)})
+    assert ([need.code for need in state.needs], state.next_step.code) == (needs, step)
+    assert state.next_step.sentence.endswith(waiting.sentence)
 
 
 def test_a_paused_schedule_is_named_once_and_without_a_command():
