@@ -243,4 +243,9 @@ def test_the_runs_of_versions_come_with_the_state(world):
 
     assert numbers("view=versions") == [*range(2, limits.DEFAULT_VERSIONS_PAGE + 2)]
     assert (numbers("version=1"), numbers("version=99")) == ([1], [])
-    assert world.ask("GET", "/state?version=1").status == 400
+
+
+@pytest.mark.parametrize("query", ["task=", "task=a/b", "version=1", "view=versions", "task=objects&version=0", "x=1"])
+def test_a_wrong_parameter_is_refused(world, query):
+    answer = world.ask("GET", f"/state?{query}")
+    assert (answer.status, answer.json["error"]["code"]) == (400, "parameter_invalid")
