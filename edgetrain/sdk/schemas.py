@@ -22,6 +22,7 @@ from edgetrain.sdk.runs.comparison_documents import COMPARISON_DOCUMENTS
 from edgetrain.sdk.runs.documents import RUN_DOCUMENTS
 from edgetrain.sdk.sites.documents import SITE_DOCUMENTS
 from edgetrain.sdk.users.documents import USER_DOCUMENTS
+from edgetrain.server.api.task_state.messages import TaskStates
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 
@@ -44,7 +45,7 @@ def schemas() -> dict[str, dict[str, Any]]:
             | DEVICE_DOCUMENTS
             | USER_DOCUMENTS
             | SITE_DOCUMENTS
-            | {"schedules": SchedulesDocument}
+            | {"schedules": SchedulesDocument, "state": TaskStates}
         ).items()
     }
 

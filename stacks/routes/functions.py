@@ -128,13 +128,14 @@ class RouteFunctions:
             return replace(
                 spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=self.inference.arns
             )
-        machine, executions = self.machines[spec.machine]
+        machine = self.machines[spec.machine][0]
+        actions = (*((spec.machine, action) for action in spec.executions), *spec.other_executions)
         return replace(
             spec.access,
             executions=tuple(
                 # These two actions apply to the state machine itself, and all others to its executions.
-                (action, machine if action in ("StartExecution", "ListExecutions") else executions)
-                for action in spec.executions
+                (action, self.machines[name][0 if action in ("StartExecution", "ListExecutions") else 1])
+                for name, action in actions
             ),
             # The permission to answer task tokens of this state machine.
             answers=(machine,) if spec.answers_rounds else (),
@@ -199,6 +200,7 @@ class RouteFunctions:
             ),
             "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),
             "SERVER_MEMORY_MB": str(self.federated.memory.server_mb),
+            "PROMOTION_ARN": self.promotion.state_machine.state_machine_arn,
             "ANSWER_FILE": self.answer_file,
             "MASK_KEEPER": self.federated.mask_keeper,
             "PUBLISHER_KEY": self.publisher.key_id,

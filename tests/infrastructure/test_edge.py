@@ -78,6 +78,7 @@ ROUTES = {
     "SuspendSite": ("POST /sites/{site}/suspend", 10, 50),
     "ResumeSite": ("POST /sites/{site}/resume", 10, 50),
     "GetMonitoring": ("GET /monitoring", 10, 50),
+    "GetState": ("GET /state", 10, 50),
     "GetVersionMonitoring": ("GET /models/{task}/{version}/monitoring", 10, 50),
     "SetSchedule": ("POST /schedules/{task}", 5, 20),
     "SetScheduleStages": ("POST /schedules/{task}/stages", 10, 50),
@@ -101,6 +102,7 @@ SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
     "GetOutcome": "GetRun",
     "GetSiteProgram": "GetSiteWork",
     "GetVersionMonitoring": "GetMonitoring",
+    "GetState": "GetMonitoring",
     "GetPlanOptions": "PlanRun",
     "GetPromotion": "StartPromotion",
     "RollBackModel": "RollOutModel",
@@ -432,10 +434,24 @@ GRANTS = {
     | rows("GetItem", "DEVICE-NAMES-PROGRESS")
     | ENDS_SITE_WORK
     | rows("GetItem PutItem", "DEVICES", "SITES", "CHECK-INS#*", "NEWEST-CODES"),
-    "GetMonitoring": reads("Models", MANIFEST)
-    | rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ATTEMPTS#*")
-    | rows("GetItem", "ATTEMPT-TOTALS")
-    | rows("BatchGetItem", "ATTEMPTS#*"),
+    # It writes nothing, and reads no weights and no example.
+    "GetMonitoring": {
+        *reads("Data", "datasets/*/current.json", "datasets/*/index.json"),
+        *reads("Runs", RUN, ROUND[1], *ROUND[-2:], "trainings/*/training.json", "trainings/*/outcome.json"),
+        *reads("Models", MANIFEST, ONNX, COMPARISON, *LABELS, "programs/*/current.json", "programs/*/task.json"),
+        "s3:ListBucket ${RunsBucket.Arn} trainings/*",
+        *(f"s3:ListBucket ${{ModelsBucket.Arn}} {prefix}" for prefix in ("models/*", "programs/*")),
+        *rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ATTEMPTS#*", "ROLLOUTS", "SITES"),
+        *rows("GetItem", "ATTEMPT-TOTALS", "OPEN#*", "ROLLOUTS"),
+        *rows("BatchGetItem", "ATTEMPTS#*", "SITE-WORK#*", "SOURCES"),
+        *rows("GetItem BatchGetItem Query", "RUNS", "RUN-INDEX"),
+        *READS_TASK_DEVICES,
+        *(f"states:ListExecutions ${{{machine}}}" for machine in ("TrainingFederatedTraining", "PromotionMachine")),
+        *(
+            f"states:DescribeExecution {EXECUTIONS.replace('${TrainingFederatedTraining.Name}', name)}"
+            for name in ("${TrainingFederatedTraining.Name}", "${PromotionMachine.Name}", "*CentralTraining*")
+        ),
+    },
     # Only it reads counts. It may advance or halt a roll-out, but cannot sign one.
     "WatchFleet": {
         *reads("Models", MANIFEST, SERVED, "models/*/reference.json"),
@@ -543,7 +559,8 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
             assert declared["AuthorizationType"] == "JWT"
             assert text(declared["AuthorizerId"]) == "${HttpApiSignIn}"
             scopes = ["contribute"] if route in CONTRIBUTING else ["detect"]
-            scopes += [OWN_SCOPES[SERVED_BY[route]]] if SERVED_BY[route] in OWN_SCOPES and route != "GetOutcome" else []
+            if SERVED_BY[route] in OWN_SCOPES and route not in ("GetOutcome", "GetState"):
+                scopes.append(OWN_SCOPES[SERVED_BY[route]])
             named = [f"edgetrain/{scope}" for scope in scopes]
             named = ["edgetrain/predict", "openid"] if "/prediction" in declared["RouteKey"] else named
             assert declared["AuthorizationScopes"] == [*named, "edgetrain/admin"]

@@ -253,6 +253,7 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "OPERATOR_ACCOUNT": "x",
         "API_URL": "x",
         "API_ROLLOUTS": "yes",
+        "PROMOTION_ARN": "arn:aws:states:us-east-1:123456789012:stateMachine:promotion",
         "STATE_MACHINE_ARN": "x",
         "NOISE_ROLE_ARN": "x",
         "KEEPER_TABLE": "x",

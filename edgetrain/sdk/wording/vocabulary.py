@@ -59,6 +59,7 @@ CALLS: Final[Mapping[Role, Mapping[str, str]]] = {
         **_name_methods("deployment", "data", "hold-out erase"),
         "data import": "deployment.import_data({})",
         "tasks build": "deployment.build({})",
+        "tasks state": "deployment.state({})",
         "runs list": "deployment.runs({})",
         "runs show": "deployment.run({}).read()",
         "runs follow": "deployment.run({}).wait()",

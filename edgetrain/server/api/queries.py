@@ -120,6 +120,21 @@ class ModelsQuery(Contract):
     )
 
 
+class StateQuery(Contract):
+    """`GET /state`. The last two parameters save a page that shows versions further requests."""
+
+    task: Identifier | None = Field(default=None, description="Only this task")
+    view: Literal["versions"] | None = Field(
+        default=None, description="With `task`: also return the runs that have published its newest versions"
+    )
+    version: int | None = Field(
+        default=None,
+        ge=1,
+        le=10**9 - 1,
+        description="With `task`: also return this version's run, and for operators its monitoring",
+    )
+
+
 class OptionsQuery(Contract):
     """`GET /plans/options`."""
 

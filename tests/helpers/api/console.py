@@ -28,6 +28,11 @@ from edgetrain.server.api.runs.plan_options import get_plan_options
 from edgetrain.server.api.runs.plan_run import plan_run
 from edgetrain.server.api.runs.status import Runs
 from edgetrain.server.api.runs.write_run_report import write_run_report
+from edgetrain.server.api.task_state.facts import Abilities
+from edgetrain.server.api.task_state.get_state import get_state
+from edgetrain.server.api.task_state.messages import Gap
+from edgetrain.server.api.task_state.reading import StateReader
+from edgetrain.server.api.task_state.sources import Sources
 from edgetrain.server.api.trainings.list_trainings import Trainings, list_trainings
 from edgetrain.server.reports.planning import Platform, estimate
 from edgetrain.server.rounds.shared import RoundStores
@@ -78,12 +83,36 @@ class Console:
         self.costs = RunCosts(self.stores, self.world.clock)
         self.changes = ChangeStore(TableRows(self.cloud.table, "table"))
         self.promotions = Promotions(Bucket(self.stores.models), "models", sleep=lambda _: None)
+        self.promoting = MemoryExecutions()
+        self.expected_gaps: set[str] = set()
         self.signs = True
         self.has_endpoints = True
         self.waiting = MemoryTasks()
         if stores is None:
             put_data(self.stores, clients=10)
             put_program(self.stores)
+
+    def sources(self) -> Sources:
+        """Return what a task's state is read from."""
+        stores = self.stores
+        return Sources(
+            data=stores.data,
+            runs=stores.runs,
+            models=stores.models,
+            state_table=stores.state_table,
+            tickets=self.tickets,
+            devices=self.cloud.devices,
+            sites=self.sites,
+            executions=self.executions,
+            promotions=self.promoting,
+            first_versions={"objects": 1},
+            abilities=Abilities(can_roll_out=self.signs, has_endpoints=self.has_endpoints),
+        )
+
+    def report_gap(self, gap: Gap, error: Exception) -> None:
+        """Fail on a source that cannot be read, unless a test expects that."""
+        if gap.source not in self.expected_gaps:
+            raise error
 
     def named(self) -> dict[str, Route]:
         """Return the routes by their names."""
@@ -139,6 +168,7 @@ class Console:
             "GetMonitoring": partial(
                 get_monitoring, cloud.devices.monitoring, partial(schedules.entries, cloud.clock())
             ),
+            "GetState": partial(get_state, StateReader(self.sources(), self.report_gap, lambda: cloud.now)),
             "GetVersionMonitoring": partial(get_version_monitoring, cloud.devices.monitoring, catalogue),
             "SetSchedule": partial(set_schedule, checker, schedules, cloud.clock),
             "SetScheduleStages": partial(set_schedule_stages, schedules, stores.models, can_roll_out=self.signs),

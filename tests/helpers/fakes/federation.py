@@ -61,6 +61,9 @@ class MemoryExecutions:
             self.on_look()
         return self.known.get(arn)
 
+    def list_running(self) -> list[Execution]:
+        return [one for one in self.known.values() if one.status == "RUNNING"]
+
     def named(self, name: str) -> Execution | None:
         return self.known.get(ARN + name)
 

@@ -90,6 +90,7 @@ class Callers:
             self._ask_about_models()
             with stored_training(self.api.cloud.federation.runs, has_outcome=False):
                 self._ask("ListTrainings", "GET", "/trainings", headers=self.operator)
+                self._ask_for_state()
             self._ask_in_a_round(self._ask_as_device(number), number)
             self._ask_as_site(number)
             self._watch_the_fleet()
@@ -171,6 +172,7 @@ class Callers:
         path = f"/models/{TASK}/promotions"
         with throttled_function(self.api, "ServeVersion"):
             name = self._ask("StartPromotion", "POST", path, json={"version": 1}, headers=self.operator).json()["id"]
+            self._ask_for_state()
             machines = (one["stateMachineArn"] for one in states.list_state_machines()["stateMachines"])
             executions = StepFunctionsExecutions(states, next(arn for arn in machines if "Promotion" in arn))
             executions.stop(executions.named(name).arn, "the test is over")
@@ -295,6 +297,7 @@ class Callers:
         self._ask("ListRuns", "GET", "/runs?view=overview", headers=self.reviewer)
         live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
         assert live["waiting"]["places"] == 2
+        self._ask_for_state()
         # The function has to read the ticket to know that it is the device's.
         outcome = f"/rounds/{ticket.round_id}/outcome?ticket={ticket.ticket}"
         if self.api.request("GET", outcome, headers=self.contributor).status_code != 403:
@@ -340,6 +343,7 @@ class Callers:
                 time.sleep(FRESH_SECONDS)
                 work = site.site_work(name)
                 spec = read_files(site, work.training)
+            self._ask_for_state()
             update = update_of(work.training, spec.weights)
             answer = SiteAnswer(
                 run_id=name, ticket=work.ticket, result=SiteResult(), offer=offer_of(work.training, update)
@@ -360,6 +364,11 @@ class Callers:
         if not reply.ok:
             raise Refused(function)
         return reply
+
+    def _ask_for_state(self) -> None:
+        """The route turns a refusal into a gap."""
+        if self._ask("GetMonitoring", "GET", "/state", headers=self.reviewer).json()["gaps"]:
+            raise Refused("GetMonitoring")
 
     def _fetch(self, function: str, url: str) -> None:
         if not requests.get(url, timeout=60).ok:

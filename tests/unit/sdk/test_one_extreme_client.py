@@ -84,6 +84,7 @@ ASKED_AT_THE_CONSOLE = {
     "GET /runs/{run}/details": "/runs/run/details",
     "GET /plans/options": "/plans/options",
     "GET /models": "/models",
+    "GET /state": "/state",
 }
 #: Times, and the cost that follows from them for readers of the report.
 TIMES = re.compile(rb'\d{4}-\d\d-\d\d[T ][\d:.]+|<dt>(time|cost)</dt><dd>[^<]+|(?<="cost":\{)"dollars":[\d.e-]+,')

@@ -13,6 +13,7 @@ from edgetrain import limits
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.shared_grants import READS_FLEET_SUMMARY
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.fleet.routes import declare_fleet_route
@@ -24,24 +25,70 @@ from edgetrain.server.api.monitoring.messages import (
     ScheduleStages,
     StoredSchedule,
 )
-from edgetrain.server.api.routes.base import MODELS, OF_TASK, STATE_TABLE, ApiRoute, Function, Records, Reply
-from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
+from edgetrain.server.api.routes.base import (
+    DATA,
+    MACHINE,
+    MODELS,
+    OF_TASK,
+    RUNS,
+    STATE_TABLE,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+)
+from edgetrain.server.api.runs.routes import LISTS_RUNS, PLAN_RUN, WATCHERS
 
-# The function of both GET routes. It reads what WatchFleet has concluded, but not the histograms that devices and
-# endpoints have counted. `DYNAMO_ATTENTION` has what needs a person, and `DYNAMO_ATTEMPT_TOTALS` what attempts have
-# spent.
+# The function of both GET routes, and of `GET /state`. It writes nothing, and reads no weights and no example. It
+# reads what WatchFleet has concluded, but not the histograms that devices and endpoints have counted.
+# `DYNAMO_ATTENTION` has what needs a person, and `DYNAMO_ATTEMPT_TOTALS` what attempts have spent.
 GET_MONITORING: Final = Function(
     name="GetMonitoring",
     access=Access(
-        models=Objects(reads=(patterns.MANIFESTS,)),
+        data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
+        runs=Objects(
+            reads=(
+                patterns.RUN,
+                patterns.SEALED,
+                patterns.EVALUATED,
+                patterns.REPORTED,
+                patterns.TRAINING,
+                patterns.OUTCOME,
+            ),
+            lists=(patterns.TRAINING_FILES,),
+        ),
+        models=Objects(
+            reads=(
+                *patterns.INTERFACES,
+                patterns.SERVED,
+                patterns.COMPARISONS,
+                patterns.PROGRAM_POINTERS,
+                patterns.PROGRAM_SPECS,
+            ),
+            lists=(patterns.MODELS, patterns.PROGRAMS),
+        ),
         state_table=(
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_attempts("*"))),
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
-            Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"),)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SITES)),
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS, patterns.OPEN_ROUNDS)),
+            Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"), patterns.SITE_WORK)),
+            LISTS_RUNS,
+            *READS_FLEET_SUMMARY,
         ),
     ),
-    variables=(MODELS, STATE_TABLE),
+    variables=(
+        *(DATA, RUNS, MODELS, STATE_TABLE, MACHINE),
+        *("PROMOTION_ARN", "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
+    ),
+    executions=("DescribeExecution", "ListExecutions"),
+    other_executions=(
+        ("Promotion", "DescribeExecution"),
+        ("Promotion", "ListExecutions"),
+        ("CentralTraining", "DescribeExecution"),
+    ),
+    # The state of 20 tasks takes about 200 requests, whose signing and parsing need a whole processor.
+    memory_mb=limits.LAMBDA_VCPU_MB,
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )

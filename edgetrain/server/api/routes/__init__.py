@@ -18,6 +18,7 @@ from edgetrain.server.api.predictions import routes as predictions
 from edgetrain.server.api.rounds import routes as rounds
 from edgetrain.server.api.routes.base import ApiRoute, Function, Reply
 from edgetrain.server.api.runs import routes as runs
+from edgetrain.server.api.task_state import routes as task_state
 from edgetrain.server.api.trainings import routes as trainings
 
 #: A route's name -> its declaration. Names must be unique across the topics: a later one would replace an earlier one.
@@ -30,6 +31,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     **trainings.ROUTES,
     **fleet.ROUTES,
     **monitoring.ROUTES,
+    **task_state.ROUTES,
     **changes.ROUTES,
     **devices.ROUTES,
     # The arguments are the method and path, the tag and the title in OpenAPI, and the replies by status. Without

@@ -28,6 +28,8 @@ MODELS = "MODELS_BUCKET"
 STATE_TABLE = "LEDGER_TABLE"
 MACHINE: Final = "STATE_MACHINE_ARN"
 
+Machine = Literal["FederatedTraining", "Promotion", "CentralTraining"]
+
 # Grants on rows of the state table.
 
 #: A device's token is valid for only one change, so functions that accept changes record it as spent
@@ -83,7 +85,9 @@ class Function:
     endpoints: Literal["invokes"] | None = None
     #: Its actions on the executions of a state `machine`.
     executions: tuple[ExecutionAction, ...] = ()
-    machine: Literal["FederatedTraining", "Promotion", "CentralTraining"] = "FederatedTraining"
+    machine: Machine = "FederatedTraining"
+    #: Its actions on the executions of further state machines.
+    other_executions: tuple[tuple[Machine, ExecutionAction], ...] = ()
     #: Whether it may send heartbeats and results to the executions that wait for a round's clients.
     answers_rounds: bool = False
     #: Its actions with the publisher's KMS key, which signs roll-outs to devices.

@@ -218,6 +218,7 @@ def modules_of(names: list[str]) -> set[str]:
         "DEVICE_AUDIENCE": "k",
         "PUBLISHER_KEY": "k",
         "API_ROLLOUTS": "yes",
+        "PROMOTION_ARN": "promotion",
         "API_URL": "https://api.example",
         "OPERATOR_ACCOUNT": "123456789012",
         "SHARED_ENDPOINT": "s",

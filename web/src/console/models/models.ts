@@ -78,16 +78,6 @@ export class Models {
     return request(this.api, path`/schedules/${task}/${change}`, responses.ScheduleEntry, postRequest({ name }));
   }
 
-  /** Fetch what needs attention, and the schedules of all tasks. Only operators may. */
-  fetchOverview(): Promise<responses.MonitoringOverview> {
-    return request(this.api, "/monitoring", responses.MonitoringOverview);
-  }
-
-  /** Fetch a version's drift and evaluations. Only operators may. */
-  fetchMonitoring(task: string, version: number): Promise<responses.Monitoring> {
-    return request(this.api, path`/models/${task}/${version}/monitoring`, responses.Monitoring);
-  }
-
   /** Begin to serve a version on its endpoint. `force` allows one that is worse than the live one or a constant. */
   promote(task: string, version: number, force: boolean): Promise<Promotion> {
     return request(

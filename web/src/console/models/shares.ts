@@ -49,13 +49,3 @@ export function describeShare(percent: number, { count, isExact }: FleetSize): s
 export function reachesNone({ state, percent, chosen }: Pick<Rollout, "state" | "percent" | "chosen">): boolean {
   return state === "ROLLING" && percent < 100 && chosen === 0;
 }
-
-/** Return the newest version that a roll-out gives to any device. */
-export function findOfferedVersion(rollout: Rollout): number | null {
-  return rollout.state === "HALTED" || reachesNone(rollout) ? rollout.previous_version : rollout.version;
-}
-
-/** Return true if a roll-out stays at a part of the devices until a person extends it. */
-export function awaitsExtension({ state, percent, stages }: Rollout): boolean {
-  return state === "ROLLING" && percent < 100 && stages?.is_complete !== false;
-}

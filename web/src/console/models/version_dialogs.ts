@@ -147,8 +147,7 @@ export function askRollback(
 }
 
 /** Return the version with which to compare one: the live one, or else the one that it would replace on the devices. */
-export function findVersionInUse({ endpoint, rollout }: Model, version: number): number | null {
-  const live = endpoint?.version ?? null;
+export function findVersionInUse(live: number | null, rollout: Rollout | null, version: number): number | null {
   return live !== null && live !== version ? live : replacedOnDevices(rollout, version);
 }
 

@@ -76,9 +76,8 @@ export function adviseOn(run: Run, live: Live | null, mayRelease: boolean): stri
   if (!mayRelease || !hasNewVersion(run)) {
     return "";
   }
-  return run.promotion?.is_promoted
-    ? "Next, roll it out if devices should use it."
-    : "Next, promote it so that the API answers with it, or roll it out to the devices. Neither needs the other.";
+  // The version may have been promoted or rolled back since, which only the task's state knows.
+  return `Versions shows where version ${run.model_version} is in use. There you can promote it, or roll it out.`;
 }
 
 /** Return true if a run has finished, and has published a version. */
