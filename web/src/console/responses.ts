@@ -560,12 +560,23 @@ export const LiveRound = record({
 });
 export type LiveRound = Read<typeof LiveRound>;
 
+export const RunRounds = record({
+  run: RunEntry,
+  rounds: listOf(WatchedRound),
+  after: number,
+  more: flag,
+});
+export type RunRounds = Read<typeof RunRounds>;
+
 export const WatchedRun = record({
   run: RunEntry,
   rounds: listOf(WatchedRound),
   after: number,
   more: flag,
   live: optional(LiveRound),
+  comparisons: orElse(listOf(RunEntry), []),
+  beside: orElse(listOf(RunRounds), []),
+  differences: orElse(listOf(Difference), []),
 });
 export type WatchedRun = Read<typeof WatchedRun>;
 
@@ -1098,6 +1109,136 @@ export const ScheduleStages = record({
   stages: optional(StagePlan),
 });
 export type ScheduleStages = Read<typeof ScheduleStages>;
+
+export const OfferedVersion = record({
+  version: number,
+  created_at: anyText,
+  result: optional(RunResult),
+  warning: optional(anyText),
+  percent: number,
+});
+export type OfferedVersion = Read<typeof OfferedVersion>;
+
+export const RejectedVersion = record({
+  version: number,
+  how: oneOf("rolled_back", "halted"),
+});
+export type RejectedVersion = Read<typeof RejectedVersion>;
+
+export const TaskClients = record({
+  imported: number,
+  devices: number,
+  sites: listOf(anyText),
+  are_devices_suspended: flag,
+});
+export type TaskClients = Read<typeof TaskClients>;
+
+export const VersionDevices = record({
+  version: optional(number),
+  devices: number,
+});
+export type VersionDevices = Read<typeof VersionDevices>;
+
+export const HealthCount = record({
+  version: optional(number),
+  health: oneOf("healthy", "waiting", "absent", "silent", "unhealthy", "only_trains"),
+  devices: number,
+});
+export type HealthCount = Read<typeof HealthCount>;
+
+export const TaskFleet = record({
+  total: number,
+  suspended: number,
+  is_exact: flag,
+  versions: listOf(VersionDevices),
+  health: listOf(HealthCount),
+  examples: number,
+  counted_at: optional(anyText),
+});
+export type TaskFleet = Read<typeof TaskFleet>;
+
+export const Work = record({
+  kind: oneOf("run", "training", "promotion", "attempt"),
+  id: anyText,
+  name: anyText,
+  started_at: anyText,
+  sentence: anyText,
+  waiting: optional(Waiting),
+  version: optional(number),
+  run: optional(RunEntry),
+});
+export type Work = Read<typeof Work>;
+
+export const Subject = record({
+  kind: oneOf("task", "run", "training", "version", "rollout", "schedule", "devices", "device"),
+  name: anyText,
+  id: optional(anyText),
+  version: optional(number),
+});
+export type Subject = Read<typeof Subject>;
+
+export const Need = record({
+  code: oneOf("drift", "evaluation", "unhealthy_devices", "schedule_paused", "schedule_problem", "schedule_waits", "rollout_halted", "rollout_waits", "rollout_partial", "still_served", "run_failed", "poor_version", "device_unhealthy", "device_absent", "device_silent"),
+  subject: Subject,
+  sentence: anyText,
+  is_urgent: orElse(flag, false),
+  since: optional(anyText),
+});
+export type Need = Read<typeof Need>;
+
+export const NextStep = record({
+  code: oneOf("solve_problem", "follow_run", "follow_training", "follow_promotion", "follow_attempt", "follow_rollout", "unknown", "compare", "promote", "roll_out", "extend_rollout", "restore_devices", "add_devices", "train", "train_again", "resume_schedule", "set_schedule", "try_model", "show_devices", "show_version", "show_runs"),
+  title: anyText,
+  sentence: anyText,
+  subject: Subject,
+  beside: optional(number),
+});
+export type NextStep = Read<typeof NextStep>;
+
+export const Gap = record({
+  source: oneOf("versions", "rollouts", "runs", "trainings", "promotions", "clients", "sites", "devices", "attention", "schedules", "monitoring"),
+  sentence: anyText,
+});
+export type Gap = Read<typeof Gap>;
+
+export const TaskState = record({
+  task: anyText,
+  title: optional(anyText),
+  condition: oneOf("needs_attention", "running", "unknown", "live", "rolled_out", "not_promoted", "ready_to_train", "suspended", "no_clients", "no_model"),
+  newest: optional(VersionSummary),
+  live: optional(VersionSummary),
+  rollout: optional(RolloutDocument),
+  offered: optional(OfferedVersion),
+  rejected: optional(RejectedVersion),
+  clients: optional(TaskClients),
+  devices: optional(TaskFleet),
+  running: listOf(Work),
+  latest_run: optional(RunEntry),
+  schedules: listOf(ScheduleEntry),
+  needs: listOf(Need),
+  next_step: NextStep,
+  step_without_comparison: optional(NextStep),
+  gaps: listOf(Gap),
+});
+export type TaskState = Read<typeof TaskState>;
+
+export const NumberedRun = record({
+  run_id: anyText,
+  number: number,
+  caused_by: optional(anyText),
+  started_at: anyText,
+});
+export type NumberedRun = Read<typeof NumberedRun>;
+
+export const TaskStates = record({
+  tasks: listOf(TaskState),
+  can_roll_out: flag,
+  has_endpoints: flag,
+  gaps: listOf(Gap),
+  runs: optional(listOf(NumberedRun)),
+  monitoring: optional(Monitoring),
+});
+export type TaskStates = Read<typeof TaskStates>;
 
 export const ChangeSubject = record({
   kind: oneOf("task", "run", "device"),
