@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from pydantic import BaseModel
 from pydantic.json_schema import GenerateJsonSchema
 
 from edgetrain.common.whole_files import write_files
@@ -46,7 +47,7 @@ def schemas() -> dict[str, dict[str, Any]]:
     return {
         f"{name}.schema.json": {"$schema": DIALECT}
         | document.model_json_schema(mode="serialization", schema_generator=_WithPublicNames)
-        for name, document in (
+        for name, document in dict[str, type[BaseModel]](
             DOCUMENTS
             | COMPARISON_DOCUMENTS
             | MODEL_DOCUMENTS

@@ -423,6 +423,7 @@ GRANTS = {
         *SHOWS_FLEET,
         *rows("Query BatchGetItem", "DEVICES"),
         *rows("Query", "SITES", "DEVICE-STATES#*"),
+        *rows("BatchGetItem", "RUN-INDEX"),
         *rows("Query PutItem", "DEVICE-NAMES", "FLEET-MEMBERS"),
         *READS_TASK_DEVICES,
         *rows("GetItem PutItem", "DEVICE-NAMES-PROGRESS"),

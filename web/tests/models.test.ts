@@ -1,7 +1,8 @@
 /** Models in the console: requests, promotions and texts. */
 
 import { expect, test } from "vitest";
-import { type Model, Models, type Rollout, type Version } from "../src/console/models/models";
+import { listPlaces } from "../src/console/models/measuring";
+import { Models, type Rollout, type Version } from "../src/console/models/models";
 import { checkAmount } from "../src/console/models/schedule_form";
 import { proposePercent } from "../src/console/models/shares";
 import { checkDuration } from "../src/console/models/stages";
@@ -27,16 +28,6 @@ const ROLLOUT: Rollout = {
   notice: null,
   warning: null,
   comparison: null,
-};
-const MODEL: Model = {
-  summaries: [],
-  rolled_back: null,
-  task: "objects",
-  versions: 3,
-  newest: 3,
-  is_detector: true,
-  endpoint: { version: 1, is_changing: false, is_deployed: true },
-  rollout: ROLLOUT,
 };
 const RUNNING = { id: "p/1", task: "objects", version: 2, status: "RUNNING", error: null, warning: null } as const;
 const nothing = async () => undefined;
@@ -190,8 +181,9 @@ test("the proposed share amounts to one device or more", () => {
 });
 
 test("a share that reaches no device is named", () => {
-  const rollout = { ...ROLLOUT, chosen: 0 };
-  expect(describeNewRollout(rollout)).toMatch(/reached none of them .* all get version 2\. Roll it out to a larger/);
+  const waiting = { code: "devices", sentence: "It waits for devices.", needs_person: true } as const;
+  const rollout = { ...ROLLOUT, chosen: 0, waiting };
+  expect(describeNewRollout(rollout)).toMatch(/reached none of them .* all get version 2\. It waits for devices/);
   expect(usesOf(makeUses(rollout, 2), 3)).toEqual([["reaches no device", "odd"]]);
   expect(modelFigures(makeUses(rollout, 2), true).at(-1)?.[1]).toBe("version 2");
 });
@@ -204,4 +196,14 @@ test("a schedule's form states its own bounds", () => {
     false,
   ]);
   expect([null, 0, 0.5, 1e6 + 1].map((amount) => checkAmount(amount) === "")).toEqual([true, false, true, false]);
+});
+
+test("a version is measured where its task has data, and first where it was tested", () => {
+  const list = (clients: object, testedBy?: string) =>
+    listPlaces({ imported: 0, devices: 0, sites: [], are_devices_suspended: false, ...clients }, testedBy).map(
+      ([place]) => place,
+    );
+  expect(list({ devices: 3 }, "cloud")).toEqual(["devices"]);
+  expect(list({ imported: 5, sites: ["north"] }, "sites")).toEqual(["sites", "cloud"]);
+  expect(list({})).toEqual(["cloud", "sites", "devices"]);
 });

@@ -56,6 +56,8 @@ class DeviceRun(RunShare):
 
     task: Identifier
     run_id: Identifier
+    number: int | None = Field(default=None, description="The run's number among those of its task.")
+    started_at: str | None = Field(default=None, description="When the run began.")
 
 
 class DeviceHistory(Contract):

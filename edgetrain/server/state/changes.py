@@ -15,6 +15,7 @@ from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.changes import StoredChange
+from edgetrain.server.state.run_index import read_places
 from edgetrain.server.state.run_numbers import RunPlace
 from edgetrain.storage.rows import TableRows
 
@@ -64,8 +65,7 @@ class ChangeStore:
 
     def find_runs(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
         """Return the tasks and numbers of runs by id. A run gets them only after its start has been recorded."""
-        wanted = [(row_keys.DYNAMO_RUN_INDEX, row_keys.dynamo_run_place(run_id)) for run_id in set(run_ids)]
-        return {place.run_id: place for place in self._rows.get_many(wanted, RunPlace)}
+        return read_places(self._rows, run_ids)
 
     def find_device_names(self, devices: Iterable[str]) -> dict[str, str]:
         """Return the present names of devices by id, without the keys of sites."""

@@ -140,8 +140,7 @@ class StoredRunIndex(RunIndex):
         """See `RunIndex`."""
         if not self._is_complete():
             return super().find_places(run_ids)
-        wanted = [(INDEX, row_keys.dynamo_run_place(run_id)) for run_id in dict.fromkeys(run_ids)]
-        return {place.run_id: place for place in self._rows.get_many(wanted, RunPlace)}
+        return read_places(self._rows, run_ids)
 
     def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
         """See `RunIndex`."""
@@ -241,3 +240,9 @@ def _list_keys(place: RunPlace) -> list[str]:
     if place.caused_by is not None:
         return [by_id]
     return [row_keys.dynamo_run_number(place.task, place.number), _key_by_time(place), by_id]
+
+
+def read_places(rows: TableRows, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+    """Return the places of those of these runs that are in the index, by id."""
+    wanted = [(INDEX, row_keys.dynamo_run_place(run_id)) for run_id in dict.fromkeys(run_ids)]
+    return {place.run_id: place for place in rows.get_many(wanted, RunPlace)}

@@ -1,10 +1,10 @@
 /** Shows the record of changes: who has changed what, and when. The service words each change. */
 
 import { linkTo, linkToTask } from "../links";
-import { type Child, make, setText } from "../page/elements";
+import { type Child, make, setText, withCode } from "../page/elements";
 import { Pager } from "./fleet/pager";
 import { moment } from "./numbers";
-import { badge, link, toolbar, twoLines, withCode } from "./parts";
+import { badge, link, toolbar, twoLines } from "./parts";
 import { request } from "./readers";
 import { type Change, type ChangeSubject, ChangesDocument } from "./responses";
 import type { Screen } from "./screen";

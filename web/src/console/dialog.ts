@@ -1,7 +1,7 @@
 /** Modal dialogs: a question before a change, or a result that is shown once. */
 
 import { type Failure, failureOf, messageFor } from "../failures";
-import { type Child, make } from "../page/elements";
+import { type Child, make, setSentence } from "../page/elements";
 import { OneAtATime } from "../page/one_at_a_time";
 import { newId } from "./parts";
 
@@ -46,7 +46,7 @@ export function ask<T>(
       if (!dialog.open) {
         throw error;
       }
-      problem.textContent = messageFor(failureOf(error)).text;
+      setSentence(problem, messageFor(failureOf(error)).text);
       problem.hidden = false;
       problem.scrollIntoView({ block: "nearest" });
       return null;

@@ -4,7 +4,7 @@
  */
 
 import { failureOf, messageFor } from "../failures";
-import { breakable, type Child, fill, make } from "../page/elements";
+import { breakable, type Child, fill, make, withCode } from "../page/elements";
 
 let ids = 0;
 
@@ -26,7 +26,11 @@ export function explainMissingCard(title: string, error: unknown): HTMLElement {
 }
 
 export function hint(...children: readonly Child[]): HTMLElement {
-  return make("p", { className: "hint" }, ...children);
+  return make("p", { className: "hint" }, ...children.flatMap(withCode));
+}
+
+export function warning(sentence: string): HTMLElement {
+  return make("p", { className: "warning" }, ...withCode(sentence));
 }
 
 export function link(href: string, text: string, look = ""): HTMLAnchorElement {
@@ -35,11 +39,6 @@ export function link(href: string, text: string, look = ""): HTMLAnchorElement {
 
 export function code(text: string): HTMLElement {
   return make("code", {}, text);
-}
-
-/** Split a text so that its parts between backticks are code. */
-export function withCode(text: string): readonly Child[] {
-  return text.split("`").map((part, index) => (index % 2 === 1 ? code(part) : part));
 }
 
 /** Create the row at the top of a view: what it shows on the left, its buttons on the right. */

@@ -843,6 +843,8 @@ export const DeviceRun = record({
   at: anyText,
   task: anyText,
   run_id: anyText,
+  number: optional(number),
+  started_at: optional(anyText),
 });
 export type DeviceRun = Read<typeof DeviceRun>;
 

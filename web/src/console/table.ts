@@ -1,6 +1,6 @@
 /** A table whose rows become cards on a phone. */
 
-import { type Child, fill, make } from "../page/elements";
+import { type Child, fill, make, withCode } from "../page/elements";
 
 export interface Column<Row> {
   readonly title: string;
@@ -64,7 +64,8 @@ export class Table<Row> {
 
   #row(row: Row): HTMLTableRowElement {
     const cells = this.columns.map(({ title, cell, look = "" }, index) => {
-      const made = index === 0 ? make("th", { scope: "row" }, cell(row)) : make("td", { className: look }, cell(row));
+      const content = look === "text" ? withCode(cell(row)) : [cell(row)];
+      const made = index === 0 ? make("th", { scope: "row" }, ...content) : make("td", { className: look }, ...content);
       made.dataset["title"] = title;
       return made;
     });

@@ -1,7 +1,7 @@
 /** Shows the central trainings: their list, and one with its curves and settings. */
 
 import { linkTo, linkToTask } from "../links";
-import { make } from "../page/elements";
+import { make, withCode } from "../page/elements";
 import { counted } from "../page/words";
 import { chart, sample } from "./chart";
 import { Pager } from "./fleet/pager";
@@ -133,7 +133,13 @@ function drawTraining(screen: Screen, training: Training | undefined, connection
     shown.length > 0 && figures(shown),
     card(
       "Status",
-      make("p", { id: "training-status" }, statusBadge(training), " ", why ?? WITHOUT_OUTCOME[status] ?? ""),
+      make(
+        "p",
+        { id: "training-status" },
+        statusBadge(training),
+        " ",
+        ...withCode(why ?? WITHOUT_OUTCOME[status] ?? ""),
+      ),
       hint("To write its report: ", code(`edgetrain report ${id}`)),
     ),
     verdict !== null && card(VERDICT_TITLE, ...verdictParts(verdict)),

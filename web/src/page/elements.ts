@@ -19,6 +19,21 @@ export function setText(place: HTMLElement, words: string): void {
   }
 }
 
+/** Split a sentence so that its parts between backticks are code. The service marks commands and fields like that. */
+export function withCode(sentence: Child): readonly Child[] {
+  return typeof sentence === "string"
+    ? sentence.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? make("code", {}, part) : part))
+    : [sentence];
+}
+
+/** Like `setText`, for a sentence that may have code. */
+export function setSentence(place: HTMLElement, sentence: string): void {
+  const parts = withCode(sentence).filter(Boolean);
+  if (place.textContent !== make("p", {}, ...parts).textContent) {
+    fill(place, ...parts);
+  }
+}
+
 /** Create an element with a text. `look` is its class. */
 export function newElement(kind: string, words: string, look = ""): HTMLElement {
   const element = document.createElement(kind);

@@ -1,7 +1,7 @@
 /** The message at the top of the page: what went wrong, and a button that may help. */
 
 import { type Failure, messageFor } from "../failures";
-import { block, button } from "./elements";
+import { block, button, setSentence } from "./elements";
 
 export class Notice {
   readonly #box = block("notice");
@@ -31,7 +31,7 @@ export class Notice {
     this.#shown = failure;
     this.#retry.hidden = remedy !== "retry" || again === null;
     this.#signIn.hidden = remedy !== "sign-in";
-    this.#text.textContent = text;
+    setSentence(this.#text, text);
     this.#box.dataset["kind"] = failure.kind;
     this.#box.hidden = false;
     this.#box.scrollIntoView({ block: "nearest" });

@@ -88,6 +88,9 @@ class Fleet:
             for check_in in self.devices.check_ins(training.task, [row.device])
             for run_id, share in reversed(check_in.recent_runs.items())
         ]
+        places = self.devices.find_runs(run.run_id for run in runs)
+        named = {one.run_id: {"number": one.number, "started_at": one.created_at} for one in places.values()}
+        runs = [run.model_copy(update=named.get(run.run_id)) for run in runs]
         runs.sort(key=lambda run: run.at, reverse=True)
         history = DeviceHistory(states=tuple(self.devices.task_devices.read_states(row.device)), runs=tuple(runs))
         return entry.model_copy(update={"history": history})

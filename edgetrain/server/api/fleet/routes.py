@@ -75,6 +75,7 @@ LIST_FLEET: Final = Function(
             ),
             Rows(actions=("Query", "PutItem"), partitions=(NAMES, MEMBERS)),
             Rows(actions=("GetItem", "PutItem"), partitions=(NAMES_PROGRESS,)),
+            Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
             *SHOWN,
             *READS_TASK_DEVICES,
         ),

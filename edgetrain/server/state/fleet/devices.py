@@ -22,6 +22,8 @@ from edgetrain.server.state.fleet.device_names import DeviceNames
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.fleet.pollers import Pollers
 from edgetrain.server.state.fleet.task_devices import TaskDevices
+from edgetrain.server.state.run_index import read_places
+from edgetrain.server.state.run_numbers import RunPlace
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.server.state.seen import apply_once, check_device
 from edgetrain.storage.rows import TableRows
@@ -137,6 +139,10 @@ class DeviceStore(Protocol):
         """Return the rows of those of these devices that have asked for work on a task."""
         ...
 
+    def find_runs(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+        """Return the numbers of the runs that check-ins name, by id."""
+        ...
+
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
         """Record that a version has failed on a device.
 
@@ -249,6 +255,10 @@ class DynamoDevices:
     def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
         """See `DeviceStore`."""
         return self._rows.get_many([(row_keys.dynamo_check_ins(task), device) for device in devices], CheckIn)
+
+    def find_runs(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+        """See `DeviceStore`."""
+        return read_places(self._rows, run_ids)
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
         """See `DeviceStore`."""

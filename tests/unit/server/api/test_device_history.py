@@ -5,10 +5,13 @@ from datetime import timedelta
 import pytest
 
 from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.federated.fleet.health import summarize_report
 from edgetrain.server.state.changes import new_position
+from edgetrain.server.state.run_numbers import RunPlace
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 
 
@@ -58,7 +61,11 @@ def test_an_absent_device_is_shown_with_its_latest_runs(console):
     for at, (run_id, is_counted) in enumerate([("a", True), ("b", True), ("c", True), ("b", False)]):
         row = row.with_update(run_id, str(at), is_counted=is_counted, kept_runs=2)
     console.tickets.check_in("toy", "one", lambda _: row)
+    place = RunPlace(run_id="b", task="toy", created_at="2026-01-02T03:04:05+00:00", number=7)
+    TableRows(console.cloud.table, "table").put(row_keys.DYNAMO_RUN_INDEX, row_keys.dynamo_run_place("b"), place)
     device = read_device(console)
+    names = [(one["number"], one["started_at"]) for one in device["history"]["runs"]]
+    assert names == [(7, place.created_at), (None, None)]
     runs = [(one["run_id"], one["counted"], one["refused"]) for one in device["history"]["runs"]]
     assert (runs, device["training"][0]["is_absent"]) == ([("b", 1, 1), ("c", 1, 0)], True)
     assert not console.ask("POST", "/devices/one/suspend").json["training"][0]["is_absent"]

@@ -1,15 +1,16 @@
 /** Shows one device: how it is doing, and its history. */
 
 import { linkTo, linkToTask } from "../../links";
-import { type Child, make, setText } from "../../page/elements";
+import { type Child, fill, make, setText } from "../../page/elements";
 import { createChangeTable } from "../changes_view";
 import { linkToVersion } from "../models/words";
 import { ago, moment, plain } from "../numbers";
-import { badge, card, explainMissingCard, type Figure, figures, hint, link, toolbar } from "../parts";
+import { badge, card, explainMissingCard, type Figure, figures, hint, link, toolbar, warning } from "../parts";
 import type { Change, DeviceRun, DeviceState } from "../responses";
-import { linkToRunById } from "../runs/names";
+import { linkToRun } from "../runs/names";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
+import { LastShown, Updates } from "../tasks/updating";
 import { renameDevice } from "./device_dialogs";
 import { type Device, Devices } from "./fleet";
 import { lines } from "./roster";
@@ -33,25 +34,50 @@ const STATE_COLUMNS: readonly Column<DeviceState>[] = [
 
 export async function showDevice(screen: Screen, id: string): Promise<void> {
   const devices = new Devices(screen.api);
-  const device = await devices.withHistory(id);
+  const updates = new Updates(screen);
+  const shown = new LastShown();
+  const changes = new DeviceChanges(screen, devices);
+  const refresh = async () => {
+    const device = await devices.withHistory(id);
+    if (device !== null) {
+      await changes.update(device);
+    }
+    if (shown.differsFrom(device, device && listFigures(device))) {
+      const focused = document.activeElement;
+      drawDevice(screen, device, [updates.status, changes.element], async (one) => {
+        await renameDevice(devices, one, screen.signal);
+        await refresh();
+      });
+      (focused instanceof HTMLElement && focused.isConnected
+        ? focused
+        : document.getElementById(focused?.id ?? "")
+      )?.focus();
+    }
+    return device?.models.some(({ health }) => health === "waiting") ?? false;
+  };
+  await updates.follow(refresh);
+}
+
+function drawDevice(
+  screen: Screen,
+  device: Device | null,
+  [connection, changes]: readonly [HTMLElement, HTMLElement],
+  askName: (device: Device) => Promise<void>,
+): void {
   const all = link(linkTo("devices"), "All devices", "button");
   if (device === null) {
     screen.show(card("There is no such device", make("div", { className: "actions" }, all)));
     return;
   }
   screen.name(device.name);
-  const rename = screen.button("Rename", async () => {
-    const renamed = (await renameDevice(devices, device, screen.signal))?.member;
-    if (renamed !== undefined) {
-      await showDevice(screen, id);
-      document.getElementById(rename.id)?.focus();
-    }
-  });
+  const rename = screen.button("Rename", () => askName(device));
   rename.id = "rename-device";
   const { states = [], runs = [] } = device.history ?? {};
-  const changes = await drawChanges(screen, devices, device).catch((error) => explainMissingCard("Changes", error));
   const runColumns: readonly Column<DeviceRun>[] = [
-    { title: "Run", cell: ({ run_id: run }) => linkToRunById(screen.api, run) },
+    {
+      title: "Run",
+      cell: ({ started_at: started, ...run }) => linkToRun({ ...run, caused_by: null, started_at: started ?? run.at }),
+    },
     TASK_COLUMN,
     { title: "Updates counted", cell: ({ counted }) => plain(counted) },
     { title: "Refused", cell: ({ refused }) => plain(refused) },
@@ -61,8 +87,9 @@ export async function showDevice(screen: Screen, id: string): Promise<void> {
   const about = make("p", { className: "lead" }, `Enrolled ${moment(device.enrolled_at)}${fleet}.`);
   screen.show(
     toolbar(about, device.state !== "revoked" && rename, all),
+    connection,
     figures(listFigures(device)),
-    ...listProblems(device).map((problem) => make("p", { className: "warning" }, problem)),
+    ...listProblems(device).map(warning),
     drawHistory("Versions and health", STATE_COLUMNS, states, "Its next report begins this history."),
     drawHistory("Rounds", runColumns, runs, "It has no recent rounds. Private runs are not listed."),
     changes,
@@ -103,22 +130,49 @@ function withoutDevice(change: Change): Change {
   return { ...change, subjects: change.subjects.filter(({ kind }) => kind !== "device") };
 }
 
-/** Return the card with the changes of a device and of its fleet. Each request searches only a part of the record. */
-async function drawChanges(screen: Screen, devices: Devices, device: Device): Promise<HTMLElement> {
-  const table = createChangeTable();
-  const note = make("p", { className: "hint", role: "status" });
-  const found: Change[] = [];
-  let next: string | null = null;
-  const search = async () => {
-    const page = await devices.changes(device, next);
-    found.push(...page.changes.map(withoutDevice));
-    next = page.next;
-    table.show(found);
-    earlier.hidden = next === null;
-    const none = found.length === 0 ? "Nothing has been changed yet." : "";
-    setText(note, next === null ? none : "There may be earlier ones.");
-  };
-  const earlier = screen.button("Look for earlier changes", search);
-  await search();
-  return card("Changes", table.element, note, earlier);
+/** The card with the changes of a device and of its fleet. Each request searches only a part of the record. */
+class DeviceChanges {
+  readonly element = make("div");
+  readonly #table = createChangeTable();
+  readonly #note = make("p", { className: "hint", role: "status" });
+  readonly #earlier: HTMLButtonElement;
+  readonly #card: HTMLElement;
+  /** By id, which sorts the newest first. */
+  readonly #found = new Map<string, Change>();
+  /** Where the search for earlier changes continues. */
+  #rest: readonly [device: Device, next: string | null] | undefined;
+
+  constructor(
+    screen: Screen,
+    private readonly devices: Devices,
+  ) {
+    this.#earlier = screen.button("Look for earlier changes", async () => this.#rest && this.#search(...this.#rest));
+    this.#card = card("Changes", this.#table.element, this.#note, this.#earlier);
+  }
+
+  /** Add the newest changes. If they cannot be fetched, the card says so. */
+  async update(device: Device): Promise<void> {
+    const shown = await this.#search(device, null).then(
+      () => this.#card,
+      (error: unknown) => explainMissingCard("Changes", error),
+    );
+    if (shown !== this.element.firstChild) {
+      fill(this.element, shown);
+    }
+  }
+
+  async #search(device: Device, from: string | null): Promise<void> {
+    const { changes, next } = await this.devices.changes(device, from);
+    for (const change of changes) {
+      this.#found.set(change.id, withoutDevice(change));
+    }
+    if (this.#rest === undefined || from !== null) {
+      this.#rest = [device, next];
+    }
+    const isComplete = this.#rest[1] === null;
+    this.#table.show([...this.#found.values()].sort((one, other) => (one.id < other.id ? -1 : 1)));
+    this.#earlier.hidden = isComplete;
+    const none = this.#found.size === 0 ? "Nothing has been changed yet." : "";
+    setText(this.#note, isComplete ? none : "There may be earlier ones.");
+  }
 }

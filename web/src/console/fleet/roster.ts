@@ -1,6 +1,6 @@
 /** A list of devices or sites: search, pages, and the buttons that suspend and revoke. It keeps itself up to date. */
 
-import { type Child, make, setText } from "../../page/elements";
+import { type Child, make, setText, withCode } from "../../page/elements";
 import { counted } from "../../page/words";
 import { disconnectedWords, poll, wait } from "../../retrying";
 import { ask } from "../dialog";
@@ -241,5 +241,7 @@ export function timeAgo(time: string): HTMLElement {
 
 /** Show several texts in one cell; null if there are none. */
 export function lines(texts: readonly Child[]): Child {
-  return texts.length > 0 && make("ul", { className: "lines" }, ...texts.map((text) => make("li", {}, text)));
+  return (
+    texts.length > 0 && make("ul", { className: "lines" }, ...texts.map((text) => make("li", {}, ...withCode(text))))
+  );
 }

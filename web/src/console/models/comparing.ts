@@ -2,7 +2,7 @@
 
 import { failureOf, messageFor } from "../../failures";
 import { linkTo } from "../../links";
-import { fill, make, setText } from "../../page/elements";
+import { fill, make, setSentence, withCode } from "../../page/elements";
 import { disconnectedWords, poll } from "../../retrying";
 import { ask, tell } from "../dialog";
 import { hint, link, statusLine } from "../parts";
@@ -63,7 +63,7 @@ export async function compareVersions(
     let step = first;
     while (step.run !== null) {
       const words = `Measuring version ${step.run["base_version"]} ${where}. If you close this, Compare continues later.`;
-      const run = await finishRun(screen, step.run, (text) => setText(status, text ?? words), closed.signal);
+      const run = await finishRun(screen, step.run, (text) => setSentence(status, text ?? words), closed.signal);
       if (run === null) {
         return;
       }
@@ -71,7 +71,13 @@ export async function compareVersions(
         const why = link(linkTo("runs", run.run_id), "Its run says why");
         fill(
           result,
-          make("p", { className: "warning" }, "The measurement did not finish. ", why, ". Compare tries again."),
+          make(
+            "p",
+            { className: "warning" },
+            "The measurement did not finish. ",
+            ...withCode(why),
+            ". Compare tries again.",
+          ),
         );
         return;
       }
@@ -81,7 +87,7 @@ export async function compareVersions(
   };
   void work()
     .catch((error: unknown) => fill(result, make("p", { className: "bad" }, messageFor(failureOf(error)).text)))
-    .finally(() => setText(status, ""));
+    .finally(() => setSentence(status, ""));
   await tell(title, [status, result], [], screen.signal);
   closed.abort();
 }

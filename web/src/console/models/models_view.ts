@@ -1,7 +1,7 @@
 /** Shows the published versions of a task's model, and which of them are in use. */
 
 import { linkToTask } from "../../links";
-import { type Child, fill, make, setText } from "../../page/elements";
+import { type Child, fill, make, setSentence } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { moment, plain } from "../numbers";
 import { badge, card, code, figures, hint, link, statusLine, toolbar, twoLines } from "../parts";
@@ -159,7 +159,7 @@ class ModelView {
     const { sequence, percent, state: progress } = rollout ?? {};
     const hasOtherUses = this.#shownUses.differsFrom(newest?.version, live?.version, sequence, percent, progress);
     if (hasOtherUses) {
-      setText(this.#status, ""); // it describes an earlier state
+      setSentence(this.#status, ""); // it describes an earlier state
     }
     // A row's buttons also depend on the other versions' uses.
     if (
@@ -207,25 +207,25 @@ class ModelView {
       await this.#refresh(); // another operator may have promoted a version
       return;
     }
-    setText(this.#status, `Promoting version ${version}. This continues if you leave the page.`);
+    setSentence(this.#status, `Promoting version ${version}. This continues if you leave the page.`);
     try {
       await this.#models.promoted(
         this.task,
         promotion,
-        (failure) => setText(this.#status, disconnectedWords(failure)),
+        (failure) => setSentence(this.#status, disconnectedWords(failure)),
         this.screen.signal,
       );
     } finally {
-      setText(this.#status, "");
+      setSentence(this.#status, "");
     }
     await this.#refresh();
-    setText(this.#status, withWarning(`The endpoint serves version ${version}.`, promotion));
+    setSentence(this.#status, withWarning(`The endpoint serves version ${version}.`, promotion));
   }
 
   async #rolled(rollout: Rollout | null): Promise<void> {
     await this.#refresh(); // also after a refusal, which may mean that another operator has changed the roll-out
     if (rollout !== null) {
-      setText(this.#status, describeNewRollout(rollout));
+      setSentence(this.#status, describeNewRollout(rollout));
     }
   }
 }

@@ -5,7 +5,7 @@
 
 import { linkTo } from "../../links";
 import "./models.css";
-import { type Child, fill, make, setText } from "../../page/elements";
+import { type Child, fill, make, setSentence } from "../../page/elements";
 import { ask } from "../dialog";
 import { dollars, formatDuration, keepNumbersWhole, moment, plain } from "../numbers";
 import { badge, card, type Figure, figures, hint, link, statusLine, type Tone, toolbar } from "../parts";
@@ -61,7 +61,7 @@ export class ScheduleCards {
     }
     const focused = this.element.contains(document.activeElement) ? document.activeElement?.id : undefined;
     const lacksOne = entries.every(({ schedule }) => nameOf(schedule) !== "retrain");
-    setText(this.#status, ""); // it describes an earlier state
+    setSentence(this.#status, ""); // it describes an earlier state
     fill(this.element, lacksOne && this.#drawOffer(), ...entries.map((entry) => this.#draw(entry)), this.#status);
     document.getElementById(focused ?? "")?.focus({ preventScroll: true });
   }
@@ -122,7 +122,7 @@ export class ScheduleCards {
   async #showChange(button: string, words: string): Promise<void> {
     await this.refresh();
     document.getElementById(button)?.focus();
-    setText(this.#status, words);
+    setSentence(this.#status, words);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { type Child, make, setText } from "../../page/elements";
 import { formatDuration, keepNumbersWhole, moment } from "../numbers";
-import { badge, card, checkOnInput, field, menu, tick, wholeNumber } from "../parts";
+import { badge, card, checkOnInput, field, menu, tick, warning, wholeNumber } from "../parts";
 import type { StagePlan } from "../responses";
 import type { Extent, Rollout } from "./models";
 import { describeShare, type FleetSize } from "./shares";
@@ -137,7 +137,7 @@ export function drawStages(rollout: Rollout | null): Child {
     `Stages of version ${rollout.version}`,
     make("p", { className: "badges" }, ...labelStages(rollout, plan, index).map(([text, tone]) => badge(text, tone))),
     make("p", {}, rollout.state === "HALTED" ? "Its devices leave this version when they next ask." : progress),
-    isHeldUp(rollout) && make("p", { className: "warning" }, keepNumbersWhole(waiting?.sentence ?? "")),
+    isHeldUp(rollout) && warning(keepNumbersWhole(waiting?.sentence ?? "")),
   );
 }
 

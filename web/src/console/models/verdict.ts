@@ -1,9 +1,9 @@
 /** Shows how good a model is. The API writes the sentences. */
 
-import { make } from "../../page/elements";
+import { make, withCode } from "../../page/elements";
 import { answersChart, forecastChart } from "../chart";
 import { keepNumbersWhole, measured, plain } from "../numbers";
-import { hint, tick, withBar, withCode } from "../parts";
+import { hint, tick, withBar } from "../parts";
 import type { AnswerResults, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
 import { type Column, FIRST_ROWS, scrolling, Table, tableOfFirst } from "../table";
 import { type ChooseRow, tabulateTrades } from "./trades";

@@ -72,7 +72,7 @@ export function withWarning(sentence: string, { warning }: { readonly warning: s
 
 /** Describe a roll-out or a rollback that was just made. */
 export function describeNewRollout(rollout: Rollout): string {
-  const next = reachesNone(rollout) ? "Roll it out to a larger share." : "Devices get it when they next ask.";
+  const next = reachesNone(rollout) ? (rollout.waiting?.sentence ?? "") : "Devices get it when they next ask.";
   const offer = `Version ${rollout.version} is ${rolloutWords(rollout)}. ${next}`;
   return withWarning([offer, rollout.notice, rollout.still_served].filter(Boolean).join(" "), rollout);
 }

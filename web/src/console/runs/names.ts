@@ -61,9 +61,17 @@ export async function fetchRunNames(api: Api, ids: readonly string[]): Promise<R
   return names;
 }
 
-/** The names that `linkToRunById` has fetched, and the links that wait for theirs. */
+/** The names that the page has come to know, and the links that wait for theirs. */
 const FETCHED = new Map<string, string>();
 let unnamed: (readonly [id: string, link: HTMLAnchorElement])[] = [];
+
+export function rememberRunName(run: Named & Pick<Run, "run_id">): void {
+  FETCHED.set(run.run_id, nameRun(run));
+}
+
+export function recallRunName(id: string): string | undefined {
+  return FETCHED.get(id);
+}
 
 /**
  * Create the link to a run of which only the id is known. The names of all links that are created together are fetched

@@ -8,9 +8,9 @@ import { OneAtATime } from "../../page/one_at_a_time";
 import { counted } from "../../page/words";
 import { ask } from "../dialog";
 import { confirmChange } from "../models/verdict";
-import { card, code, figures, hint } from "../parts";
+import { card, code, figures, hint, warning } from "../parts";
 import type { Screen } from "../screen";
-import { nameRun } from "./names";
+import { recallRunName } from "./names";
 import { RunForm } from "./run_form";
 import { choicesOf, inputOf } from "./run_input";
 import { type Plan, Runs } from "./runs";
@@ -23,14 +23,13 @@ const TYPING_MILLISECONDS = 500;
 export async function showNewRun(screen: Screen, like: string | null, task: string | null = null): Promise<void> {
   screen.name("Start a run");
   const runs = new Runs(screen.api);
-  const [earlier] = like === null ? [] : await runs.briefly([like]);
-  if (earlier !== undefined) {
-    screen.name(`Start a run like ${nameRun(earlier)}`);
-    screen.belongTo(earlier.task, "runs");
+  const options = await runs.options(like, task);
+  const fixedTask = options.like === null ? task : String(options.like["task"]);
+  if (like !== null && fixedTask !== null) {
+    screen.name(`Start a run like ${recallRunName(like) ?? "an earlier one"}`);
+    screen.belongTo(fixedTask, "runs");
   }
-  const fixedTask = earlier?.task ?? task;
-  const options = await runs.options(like, fixedTask);
-  const tasks = options.tasks.filter(({ task }) => options.like === null || task === options.like["task"]);
+  const tasks = options.tasks.filter(({ task }) => fixedTask === null || task === fixedTask);
   const [first] = tasks;
   if (first === undefined) {
     screen.show(
@@ -62,8 +61,8 @@ export async function showNewRun(screen: Screen, like: string | null, task: stri
 
   const warnOfClients = () => {
     const { task: chosen, sites, devices } = fields.choices;
-    const warning = sites === null && warnOfFewDevices(devices, tasks.find((one) => one.task === chosen)?.devices ?? 0);
-    return warning ? make("p", { className: "warning" }, warning) : null;
+    const lack = sites === null && warnOfFewDevices(devices, tasks.find((one) => one.task === chosen)?.devices ?? 0);
+    return lack ? warning(lack) : null;
   };
 
   /** Show the estimate for the form's choices. Returns null if there is none, or if they have changed meanwhile. */
@@ -164,10 +163,10 @@ function described(plan: Plan): readonly Child[] {
     ...notes.map((sentence) => hint(sentence)),
     why !== null && hint(`No estimate: ${why}.`),
     estimate?.is_rough === true && hint("This is rough, because the task has no finished rounds to go by."),
-    ...(estimate?.warnings ?? []).map((warning) => make("p", { className: "warning" }, warning)),
+    ...(estimate?.warnings ?? []).map(warning),
   ];
 }
 
 function problem(failure: Failure): HTMLElement {
-  return make("p", { className: "warning" }, messageFor(failure).text);
+  return warning(messageFor(failure).text);
 }

@@ -2,7 +2,7 @@
 
 import type { Failure } from "../../failures";
 import { linkTo, linkToTask } from "../../links";
-import { fill, make, setText } from "../../page/elements";
+import { fill, make, setSentence, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
 import { VERDICT_TITLE, verdictParts } from "../models/verdict";
@@ -11,7 +11,7 @@ import { badge, card, facts, figures, hint, link, statusLine, toolbar } from "..
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { curvesOf, curveWords, lastMeasured, spreadWords } from "./curves";
-import { nameRun, showOwnId } from "./names";
+import { nameRun, rememberRunName, showOwnId } from "./names";
 import { privacyBadges, tableOfComparisons } from "./run_list";
 import { type Details, type Live, type Round, Runs } from "./runs";
 import { type WatchedRun, watchDetails, watchRun } from "./watcher";
@@ -105,7 +105,7 @@ class RunView {
       make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#advice, this.#live),
       ...[this.#verdict, this.#comparisons, this.#results, this.#refused, this.#rounds, this.#settings],
     );
-    setText(this.#status, "Loading...");
+    setSentence(this.#status, "Loading...");
   }
 
   /** Follow the run. `resumed`: it was resumed a moment ago. */
@@ -118,11 +118,11 @@ class RunView {
     const { signal } = this.#polling;
     const observer = {
       updated: (watched: WatchedRun) => this.#update(watched),
-      disconnected: (failure: Failure) => setText(this.#status, disconnectedWords(failure)),
+      disconnected: (failure: Failure) => setSentence(this.#status, disconnectedWords(failure)),
     };
     await this.screen.load(() =>
       watchRun(this.#runs, [this.id], resumed, observer, signal).catch((error: unknown) => {
-        setText(this.#status, "This run cannot be shown.");
+        setSentence(this.#status, "This run cannot be shown.");
         throw error;
       }),
     );
@@ -146,7 +146,7 @@ class RunView {
       void this.screen.load(() => watchDetails(this.#runs, current, rights.runs, show, signal));
     }
     const { run, rounds, live } = watched;
-    setText(this.#status, statusWords(run, live));
+    setSentence(this.#status, statusWords(run, live));
     this.#showHead(watched);
     this.#showTools(watched);
     fill(this.#live, ...(live === null ? [] : sharesOf(live).map(shareBar)));
@@ -160,6 +160,7 @@ class RunView {
 
   #showHead({ run, rounds }: WatchedRun): void {
     this.screen.name(nameRun(run));
+    rememberRunName(run);
     const task = `Task ${run.task}${this.#details === null ? "" : `: ${this.#details.title}`}`;
     setText(
       this.#about,
@@ -177,7 +178,7 @@ class RunView {
     this.#again.hidden = !mayChange || run.strategy === null || run.rounds === 0;
     this.#again.href = linkTo("new-run", this.id);
     this.#again.classList.toggle("primary", run.has_diverged);
-    setText(this.#advice, adviseOn(run, live, operates));
+    setSentence(this.#advice, adviseOn(run, live, operates));
     const isUsable = operates && hasNewVersion(run);
     setText(this.#model, `${isUsable ? "Use" : "Show"} version ${run.model_version}`);
     this.#model.classList.toggle("primary", isUsable && !run.has_diverged);

@@ -3,7 +3,7 @@
 import { type Api, postRequest } from "../../api";
 import type { Kinds } from "../../failures";
 import { askUntilKnown } from "../../retrying";
-import { FORM_KEYS } from "../change_keys";
+import { ChangeKeys, FORM_KEYS } from "../change_keys";
 import { path, type Reader, request, requestChange } from "../readers";
 import * as responses from "../responses";
 
@@ -78,7 +78,8 @@ export class Runs {
 
   /** Estimate a run without starting it. */
   plan(input: object): Promise<Plan> {
-    return this.#request("/plans", responses.RunPlan, postRequest(input));
+    // It changes nothing. With an id, it is repeated like a read while the service is busy.
+    return requestChange(this.api, "/plans", responses.RunPlan, input, KINDS, new ChangeKeys());
   }
 
   /** Start a run and return its id. */

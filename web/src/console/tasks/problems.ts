@@ -1,8 +1,8 @@
 /** Shows what needs a person, and what could not be read. */
 
-import { make } from "../../page/elements";
+import { make, withCode } from "../../page/elements";
 import { keepNumbersWhole, moment } from "../numbers";
-import { card, hint, link, withCode } from "../parts";
+import { card, hint, link } from "../parts";
 import type { Gap, Need, TaskState } from "../responses";
 import { linkToSubject } from "./state";
 

@@ -1,7 +1,7 @@
 /** A task's first screen: its next step, its figures, its problems and its charts. */
 
 import { linkTo } from "../../links";
-import { make, setText } from "../../page/elements";
+import { make, setSentence, withCode } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { enrolDevices } from "../fleet/enrolment";
 import { Devices } from "../fleet/fleet";
@@ -11,7 +11,7 @@ import { askSchedule } from "../models/schedule_form";
 import { askPromotion, askRollout } from "../models/version_dialogs";
 import { describeNewRollout, withWarning } from "../models/words";
 import { keepNumbersWhole } from "../numbers";
-import { card, link, statusLine, withCode } from "../parts";
+import { card, link, statusLine } from "../parts";
 import type { NextStep, TaskState } from "../responses";
 import type { Screen } from "../screen";
 import { drawAnswers, nameWaiting } from "./answers";
@@ -120,7 +120,7 @@ class TaskView {
   async #setSchedule(): Promise<void> {
     const stored = await askSchedule(this.#models, this.task, null, this.#canRollOut, this.screen.signal);
     if (stored !== null) {
-      setText(this.#status, ["The schedule is set.", ...stored.notes].join(" "));
+      setSentence(this.#status, ["The schedule is set.", ...stored.notes].join(" "));
     }
   }
 
@@ -129,7 +129,7 @@ class TaskView {
     if (promotion === null) {
       return;
     }
-    const say = (words: string) => setText(this.#status, words);
+    const say = (words: string) => setSentence(this.#status, words);
     say(`Promoting version ${version.version}. This continues if you leave the page.`);
     await this.#models
       .promoted(this.task, promotion, (failure) => say(disconnectedWords(failure)), this.screen.signal)
@@ -140,7 +140,7 @@ class TaskView {
   async #rollOut(version: Version): Promise<void> {
     const rollout = await askRollout(this.screen, this.#models, this.task, version, { isExtension: true });
     if (rollout !== null) {
-      setText(this.#status, describeNewRollout(rollout));
+      setSentence(this.#status, describeNewRollout(rollout));
     }
   }
 }
