@@ -8,7 +8,7 @@ from typing import Literal, Self
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Contract
+from edgetrain.contracts.base import Contract, Identifier
 from edgetrain.contracts.devices import DeviceRow, Rollout, StagePlan
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.schedules import TaskSchedule
@@ -73,6 +73,19 @@ class SeenDevice(Contract):
     def of(cls, row: DeviceRow) -> Self:
         """Describe the state table's row."""
         return cls(name=row.name, suspended_at=row.suspended_at, revoked_at=row.revoked_at)
+
+
+class SeenFleet(Contract):
+    """A fleet has no row of its own. One of its devices stands for it, because a change of the fleet changes each."""
+
+    device: Identifier
+    suspended_at: str | None = Field(default=None, description="Null if that device was not suspended.")
+    revoked_at: str | None = None
+
+    @classmethod
+    def of(cls, row: DeviceRow) -> Self:
+        """Describe the state table's row of a device."""
+        return cls(device=row.device, suspended_at=row.suspended_at, revoked_at=row.revoked_at)
 
 
 class SeenSite(Contract):

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pandas as pd
 import pytest
@@ -21,7 +22,7 @@ from tests.helpers.browser.site import Open, Site
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
 from tests.helpers.task_life.devices import DeviceProcess
-from tests.helpers.task_life.entrances import Entrances
+from tests.helpers.task_life.entrances import RUN_MS, Entrances
 from tests.helpers.task_life.model import DEVICES, Model, Step, plan_steps
 
 PUMPS = ROOT / "examples" / "pumps"
@@ -156,6 +157,32 @@ def check_clients(tab: Page, task: str, model: Model, versions: dict[str, int | 
             expect(row.locator("td[data-title=Model]")).to_contain_text(f"Version {version}")
 
 
+def check_device_page(entrances: Entrances, name: str) -> None:
+    """A device's page names its runs within two requests, and follows another operator's change."""
+    tab, fleet = entrances.tab, entrances.deployment.devices
+    device = next(one.device for one in fleet.list().devices if one.name == f"{entrances.task}-{name}")
+    tab.goto("about:blank")
+    asked = set()
+    tab.on("request", lambda request: asked.add(urlsplit(request.url).path) if "/api/" in request.url else None)
+    tab.goto(f"{entrances.url}/#devices/{device}")
+    expect(tab.get_by_role("table", name="Versions and health")).to_be_visible()
+    fleet.rename(device, f"{entrances.task}-moved")
+    tab.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    expect(tab.get_by_role("heading", level=1)).to_have_text(f"{entrances.task}-moved")
+    expect(tab.get_by_role("table", name="Changes")).to_contain_text(f"{entrances.task}-moved")
+    assert asked == {"/api/devices", "/api/changes"}
+
+
+def check_measuring(entrances: Entrances, version: int) -> None:
+    """The defaults of Measure succeed on a task that has only devices."""
+    tab = entrances.tab
+    tab.goto(f"{entrances.url}/#tasks/{entrances.task}/versions/v.{version}")
+    tab.get_by_role("button", name="Measure", exact=True).click()
+    expect(tab.get_by_label("Measure it on").locator("option")).to_have_text(["Devices"])
+    tab.get_by_role("dialog").get_by_role("button", name="Measure").click()
+    expect(tab.locator("#run-badges")).to_contain_text("finished", timeout=RUN_MS)
+
+
 def test_the_short_sequence_has_every_kind_of_action() -> None:
     actions = {step.action for step, _ in plan_steps(*SHORT)}
     assert actions >= {"train", "promote", "roll_out", "roll_back", "schedule", "pause", "suspend", "revoke"}
@@ -187,3 +214,6 @@ def test_screens_and_devices_agree(
             check(tab, task, model)
         check_clients(clients_tab, task, model, versions)
         assert [link for link, tab in tabs.items() if "`" in tab.locator("main").inner_text()] == []
+    check_device_page(entrances, model.devices[0])
+    if model.trainers == len(model.devices):
+        check_measuring(entrances, model.newest)

@@ -10,6 +10,7 @@ from playwright.sync_api import Page, expect
 import edgetrain
 from edgetrain.common import row_keys
 from edgetrain.storage.rows import TableRows
+from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import Open, Site
 from tests.helpers.browser.views import look_at
 from tests.helpers.cloud.player import TASK, Player
@@ -48,6 +49,11 @@ def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions:
         f"tasks/{TASK}/versions": (of_versions, "td[data-title=Origin]", a_run),
         f"tasks/{TASK}/versions/v.{versions[0]}": (of_versions, ".card:has(h2:text-is('Lineage'))", a_run),
         f"tasks/{TASK}/clients": ({"/api/plans/options", "/api/devices"}, "#at-task .figures", "Training examples"),
+        "compare/state-first/state-second": ({"/api/runs", "/api/runs/state-first"}, "#differences", "Settings"),
+        "runs/state-first": ({"/api/runs/state-first", "/api/runs/state-first/details"}, "#run-figures", "cost"),
+        "new-run/state-first": ({"/api/plans/options", "/api/plans"}, "#estimate", "cost"),
+        "trainings": ({"/api/trainings"}, "#at-watch", "All trainings"),
+        "devices": ({"/api/devices"}, "#at-devices", "Name begins with"),
     }
     for link, (paths, part, words) in screens.items():
         asked.clear()
@@ -102,7 +108,7 @@ def test_the_list_and_the_overview_show_the_offered_version_and_a_suspended_flee
     row = tab.get_by_role("row").filter(has=tab.locator("[data-task=objects]"))
     expect(row).to_contain_text(re.compile(r"rolled outVersion 1 \(newest: 7\)Accuracy 91\.0.%3 devices, suspended"))
     row.get_by_role("link").click()
-    expect(tab.locator("[data-answer=live]")).to_contain_text(re.compile(r"On devicesVersion 1Accuracy 91\.0"))
-    expect(tab.locator("[data-answer=clients]")).to_contain_text("3 devices, suspended")
+    expect(figure(tab, "On devices")).to_contain_text(re.compile(r"Version 1Accuracy 91\.0"))
+    expect(figure(tab, "Data and clients")).to_contain_text("3 devices, suspended")
     expect(tab.locator(".next-step")).to_contain_text("The devices are suspended")
     look_at("task-suspended", tab)

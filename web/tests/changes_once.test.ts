@@ -62,7 +62,11 @@ test.each<[string, () => Promise<unknown>, unknown]>([
   ["enrol a device", () => devices.enrol("gate", null), undefined],
   ["restore a device", () => devices.change(DEVICE, "resume"), SEEN_DEVICE],
   ["rename a device", () => devices.rename(DEVICE, "gate"), SEEN_DEVICE],
-  ["suspend a fleet", () => devices.changeFleet("pumps", "suspend", "", () => undefined), undefined],
+  [
+    "suspend a fleet",
+    () => devices.changeFleet("pumps", DEVICE, "suspend", "", () => undefined),
+    { device: DEVICE.device, suspended_at: DEVICE.suspended_at, revoked_at: null },
+  ],
   ["invite a site", () => sites.invite("south", ["t"], null, null), undefined],
   [
     "revoke a site",

@@ -71,10 +71,15 @@ test("changes a fleet page by page, also past an empty page", async () => {
   ].map(([devices, next]) => ({ fleet: "pumps", devices, next }));
   const { api, requests } = fakeService(...pages);
   const seen: number[] = [];
-  expect(await new Devices(api).changeFleet("pumps", "revoke", "pumps", (count) => seen.push(count))).toBe(253);
+  const shown = { device: "one", suspended_at: null, revoked_at: null };
+  expect(
+    await new Devices(api).changeFleet("pumps", shown as Device, "revoke", "pumps", (count) => seen.push(count)),
+  ).toBe(253);
   expect(seen).toEqual([250, 250, 253]);
   expect(requests).toEqual(
-    ["", "?next=a", "?next=b"].map((at) => `POST /fleets/pumps/revoke${at} {"confirm":"pumps"}`),
+    ["", "?next=a", "?next=b"].map(
+      (at) => `POST /fleets/pumps/revoke${at} ${JSON.stringify({ confirm: "pumps", seen: shown })}`,
+    ),
   );
 });
 

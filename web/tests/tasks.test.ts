@@ -9,7 +9,6 @@ import { listFleetRows, traceQuality } from "../src/console/tasks/charts";
 import { findChange, linkToStep, nameAction } from "../src/console/tasks/next_step";
 import { fetchStates } from "../src/console/tasks/state";
 import { describeClients } from "../src/console/tasks/words";
-import { rightsOf } from "../src/signin/rights";
 import { fakeService } from "./service";
 
 const TIME = "2026-03-01T00:00:00Z";
@@ -33,8 +32,8 @@ function makeFleet(fields: object): responses.TaskFleet {
 test("the state of all tasks, or of one, is one request", async () => {
   const none = { tasks: [], can_roll_out: true, has_endpoints: true, gaps: [] };
   const { api, requests } = fakeService(none, none);
-  await fetchStates(api, rightsOf(["operators"]), null);
-  await fetchStates(api, rightsOf([]), "a&b", { version: "2" });
+  await fetchStates(api, null);
+  await fetchStates(api, "a&b", { version: "2" });
   expect(requests).toEqual(["GET /state", "GET /state?task=a%26b&version=2"]);
 });
 

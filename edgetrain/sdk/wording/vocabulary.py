@@ -77,6 +77,7 @@ CALLS: Final[Mapping[Role, Mapping[str, str]]] = {
         "privacy budget": "deployment.privacy.set_budget({})",
         "schedule --now --rounds 0": "deployment.schedules.run({}, evaluation=True)",
         "schedule --now": "deployment.schedules.run({})",
+        "schedule --resume": "deployment.schedules.resume({})",
         "schedule": "deployment.schedules.set({})",
     },
     "site": {

@@ -55,7 +55,7 @@ def announce_pause(schedules: Iterable[TaskSchedule]) -> str | None:
         if schedule.purpose == "retrain" and not (schedule.is_paused or schedule.is_removed):
             return (
                 f"The schedule that retrains task {schedule.task} pauses: "
-                f"`edgetrain schedule {schedule.task} --now` continues it."
+                f"`edgetrain schedule {schedule.task} --resume` continues it."
             )
     return None
 

@@ -15,7 +15,7 @@ from edgetrain.common.text.durations import format_duration
 from edgetrain.contracts import Contract, DeviceRow, Rollout, SiteRow
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import TaskSchedule
-from edgetrain.contracts.seen import SeenDevice, SeenLive, SeenRollout, SeenRun, SeenSchedule, SeenSite
+from edgetrain.contracts.seen import SeenDevice, SeenFleet, SeenLive, SeenRollout, SeenRun, SeenSchedule, SeenSite
 from edgetrain.errors import ChangedMeanwhile
 
 RUN_STATES: Final = {
@@ -74,6 +74,15 @@ def check_device(seen: SeenDevice | None, row: DeviceRow) -> None:
     if _differs(seen, SeenDevice.of(row)):
         state = _describe_member(row.suspended_at, row.revoked_at)
         raise _build_refusal("the device", f"it is called {row.name}, and {state}")
+
+
+def check_fleet(seen: SeenFleet, row: DeviceRow) -> None:
+    """Check the device that stands for a fleet. Many rows are written, so this comes just before the first."""
+    if _differs(seen, SeenFleet.of(row)):
+        state = _describe_member(row.suspended_at, row.revoked_at)
+        raise _build_refusal(
+            "the fleet", f"it has the device {row.name}, {'and' if row.revoked_at else 'which'} {state}"
+        )
 
 
 def check_site(seen: SeenSite | None, row: SiteRow) -> None:

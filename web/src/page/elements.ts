@@ -1,5 +1,7 @@
 /** Finds elements of `index.html` by their ids, and creates new ones. */
 
+import { nameButton } from "./buttons";
+
 export function element<T extends Element>(id: string, kind: new () => T): T {
   const result = document.getElementById(id);
   if (!(result instanceof kind)) {
@@ -22,7 +24,9 @@ export function setText(place: HTMLElement, words: string): void {
 /** Split a sentence so that its parts between backticks are code. The service marks commands and fields like that. */
 export function withCode(sentence: Child): readonly Child[] {
   return typeof sentence === "string"
-    ? sentence.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? make("code", {}, part) : part))
+    ? sentence
+        .split(/`([^`]+)`/)
+        .flatMap<Child>((part, index) => (index % 2 === 1 ? [make("code", {}, part), nameButton(part)] : part))
     : [sentence];
 }
 

@@ -25,9 +25,11 @@ from edgetrain.server.api.fleet.messages import (
     DeviceChange,
     DeviceRevocation,
     FleetChange,
+    FleetRevocation,
     NewName,
     SiteChange,
     SiteRevocation,
+    WholeFleetChange,
 )
 from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors, refuse_without_index
 from edgetrain.server.api.http import (
@@ -44,7 +46,7 @@ from edgetrain.server.api.http import (
 from edgetrain.server.api.queries import FleetChangeQuery
 from edgetrain.server.state.fleet import removals, renaming, suspensions, whole_fleets
 from edgetrain.server.state.fleet.tickets import TicketStore
-from edgetrain.server.state.seen import check_device
+from edgetrain.server.state.seen import check_device, check_fleet
 from edgetrain.server.state.trained_tasks import trained_tasks
 from edgetrain.server.state.waiting import WaitingTasks
 
@@ -101,6 +103,7 @@ def rename_device(fleet: Fleet, request: Request) -> Response:
 def suspend_fleet(fleet: Fleet, request: Request) -> Response:
     """Suspend a page of a fleet's devices, and cancel its code."""
     name, after = _read_fleet(request)
+    _check_fleet_is_as_seen(fleet, read_optional_body(request, WholeFleetChange), after)
     with acting(request):
         return _changed(name, whole_fleets.suspend_page(fleet.devices, name, fleet.now(), after))
 
@@ -108,6 +111,7 @@ def suspend_fleet(fleet: Fleet, request: Request) -> Response:
 def resume_fleet(fleet: Fleet, tickets: TicketStore, request: Request) -> Response:
     """Lift the suspensions of a page of a fleet's devices."""
     name, after = _read_fleet(request)
+    _check_fleet_is_as_seen(fleet, read_optional_body(request, WholeFleetChange), after)
     tasks = trained_tasks(fleet.models)
     with acting(request):
         return _changed(name, whole_fleets.restore_page(fleet.devices, tickets, tasks, name, after))
@@ -116,7 +120,9 @@ def resume_fleet(fleet: Fleet, tickets: TicketStore, request: Request) -> Respon
 def revoke_fleet(fleet: Fleet, request: Request) -> Response:
     """Revoke a page of a fleet's devices, and cancel its code."""
     name, after = _read_fleet(request)
-    _check_confirmed(read_body(request, Confirmation), name)
+    wanted = read_body(request, FleetRevocation)
+    _check_confirmed(wanted, name)
+    _check_fleet_is_as_seen(fleet, wanted, after)
     with acting(request):
         return _changed(name, whole_fleets.revoke_page(fleet.devices, name, fleet.now(), after))
 
@@ -166,6 +172,13 @@ def _read_fleet(request: Request) -> tuple[str, str | None]:
     if not is_id(name):
         raise RequestRefused(f"the fleet is {shown(name)}: expected the name of its code", code="parameter_invalid")
     return name, query.next
+
+
+def _check_fleet_is_as_seen(fleet: Fleet, wanted: WholeFleetChange, after: str | None) -> None:
+    """Refuse the first page of a change from an outdated view. Later pages would find the change's own effect."""
+    if wanted.seen is not None and after is None:
+        with refuse_changed():
+            check_fleet(wanted.seen, fleet.device(wanted.seen.device))
 
 
 def _changed(name: str, page: whole_fleets.ChangedPage) -> Response:

@@ -14,7 +14,7 @@ from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.listed.devices import DeviceEntry
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
-from edgetrain.contracts.seen import SEEN, SeenDevice, SeenSite
+from edgetrain.contracts.seen import SEEN, SeenDevice, SeenFleet, SeenSite
 
 
 class DeviceList(Contract):
@@ -99,6 +99,12 @@ class SiteChange(Contract):
     seen: SeenSite | None = optional(SEEN)
 
 
+class WholeFleetChange(Contract):
+    """A change of a fleet. The body may be empty."""
+
+    seen: SeenFleet | None = optional(f"{SEEN} It counts only for the first page.")
+
+
 class NewName(DeviceChange):
     """The name that a device should get."""
 
@@ -137,6 +143,10 @@ class Confirmation(Contract):
 
 class DeviceRevocation(Confirmation, DeviceChange):
     """The revocation of a device, which cannot be undone."""
+
+
+class FleetRevocation(Confirmation, WholeFleetChange):
+    """The revocation of a fleet, which cannot be undone."""
 
 
 class SiteRevocation(Confirmation, SiteChange):

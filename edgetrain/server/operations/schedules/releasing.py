@@ -17,7 +17,8 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, ServedPointer, VersionPromotion
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Attempt
-from edgetrain.errors import ObjectNotFound
+from edgetrain.contracts.seen import SeenRollout
+from edgetrain.errors import ChangedMeanwhile, ObjectNotFound
 from edgetrain.server.operations.schedules.services import EdgeServices, RetrainingStores, explain_failure
 from edgetrain.server.state.live_version import find_live_version, read_served_pointer
 from edgetrain.server.state.schedules import is_rollout_allowed
@@ -115,7 +116,11 @@ def roll_out_version(services: EdgeServices, plan: StagePlan, attempt: Attempt, 
     elif (live := find_live_version(stores.models, stores.devices, new.task)) != attempt.live_version and not is_live:
         return end_overtaken(attempt, f"version {live} went live meanwhile")
     else:
-        return begun.replace(rollout=services.roll_out(new, plan.percents[0], plan=plan).sequence)
+        try:
+            done = services.roll_out(new, plan.percents[0], plan=plan, seen=SeenRollout.of(current))
+        except ChangedMeanwhile:
+            return attempt  # the next tick decides again, with the roll-out that has come first
+        return begun.replace(rollout=done.sequence)
     why = f"it was not rolled out, because {cause}: `edgetrain models rollout {new.task} {new.version}` does that"
     if is_live:
         return attempt.end("promoted", why)

@@ -14,6 +14,7 @@ from typing import Any, Literal, Protocol
 
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.contracts.seen import SeenRollout
 from edgetrain.errors import RunInputDiffers
 from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.jobs import Jobs
@@ -58,7 +59,7 @@ class RollOut(Protocol):
     Its module is not imported, because it needs `cryptography`, which the function in the stack Central lacks.
     """
 
-    def __call__(self, manifest: Manifest, percent: int, *, plan: StagePlan) -> RolloutDocument:
+    def __call__(self, manifest: Manifest, percent: int, *, plan: StagePlan, seen: SeenRollout) -> RolloutDocument:
         """Start a roll-out in stages."""
 
 

@@ -273,6 +273,7 @@ def test_each_answer_with_a_code_is_declared_as_secret() -> None:
 
 PAUSE = REQUESTS["PauseSchedule"]
 SET_AT = "the present set_at"
+PUMP = "the id of the fleet's device"
 ROLLOUT = {"sequence": 2, "percent": 100, "state": "ROLLING", "plan": None}
 SCHEDULE = {"set_at": SET_AT, "paused_at": None, "rollout": None}
 DEVICE = {"name": "porch", "suspended_at": None, "revoked_at": None}
@@ -304,6 +305,10 @@ STALE = {
     "ResumeSchedule": RACES["SetSchedule"],
     "ResumeDevice": RACES["RevokeDevice"],
     **dict.fromkeys(("SuspendSite", "ResumeSite", "RevokeSite"), ("", SITE, REQUESTS["SuspendSite"], "was suspended")),
+    **dict.fromkeys(
+        ("SuspendFleet", "ResumeFleet", "RevokeFleet"),
+        ("", {"device": PUMP, "suspended_at": None}, REQUESTS["SuspendFleet"], "which was suspended on"),
+    ),
     "StopRun": ("", {"status": "RUNNING"}, REQUESTS["StopRun"], "it was stopped"),
 }
 
@@ -311,13 +316,15 @@ STALE = {
 def add_seen(console: Operated, name: str, seen: dict[str, Any]) -> Call:
     path, body = REQUESTS[name]
     set_at = console.cloud.devices.schedules.schedules("toy")[0].set_at
-    return path, body | {"seen": {field: set_at if value == SET_AT else value for field, value in seen.items()}}
+    pump = next(row.device for row in console.cloud.devices.devices() if row.fleet == "pumps")
+    present = {SET_AT: set_at, PUMP: pump}
+    return path, body | {"seen": {field: present.get(value, value) for field, value in seen.items()}}
 
 
 def test_each_action_on_one_subject_is_guarded() -> None:
     # A rollback has its `sequence`. The next two have their own tests below. The rest have no earlier state.
     others = {"RollBackModel", "LaunchRun", "StartPromotion", "InviteDevice", "InviteSite"}
-    assert {*RACES, *STALE} == {name for name in ACTIONS if name not in others and not name.endswith("Fleet")}
+    assert {*RACES, *STALE} == {name for name in ACTIONS if name not in others}
 
 
 @pytest.mark.parametrize("name", RACES | STALE)

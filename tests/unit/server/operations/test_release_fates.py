@@ -55,7 +55,7 @@ def test_a_rejection_leaves_everything_on_the_good_version_and_pauses(cloud, how
 
 def test_a_rollback_names_the_pause_also_if_no_schedule_has_promoted_the_version(cloud):
     done = cloud.rollouts.roll_back("toy")
-    assert (done.still_served, "pauses: `edgetrain schedule toy --now`" in done.notice) == (None, True)
+    assert (done.still_served, "pauses: `edgetrain schedule toy --resume`" in done.notice) == (None, True)
     cloud.tick()
     assert cloud.row.is_paused
     cloud.rollouts.roll_out(cloud.publish(), 100)

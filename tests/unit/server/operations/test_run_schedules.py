@@ -312,6 +312,19 @@ def test_what_a_person_releases_meanwhile_stays(cloud):
     )
 
 
+def test_a_roll_out_that_comes_just_before_the_schedules_own_stays(cloud):
+    def overtake(*arguments, **options):
+        cloud.rollouts.roll_out(cloud.versions[0], 100)
+        return cloud.rollouts.roll_out(*arguments, **options)
+
+    cloud.edge = replace(cloud.edge, roll_out=overtake)
+    cloud.set(rollout=PLAN)
+    cloud.tick(DAY + timedelta(minutes=1))
+    cloud.finish()
+    ended = cloud.tick()
+    assert (ended.outcome, cloud.devices.rollout("toy").ordered.version) == ("needs_person", 1)
+
+
 def test_a_row_alone_gets_nothing_signed(cloud):
     cloud.set()
     cloud.schedules.replace(*cloud.schedules.schedules(), rollout=PLAN)

@@ -26,7 +26,12 @@ export async function renameDevice(
   return member && { words: `${device.name} is now called ${member.name}.`, member };
 }
 
-export function changeFleet(devices: Devices, fleet: string, signal: AbortSignal): Promise<Outcome<Device> | null> {
+export function changeFleet(
+  devices: Devices,
+  fleet: string,
+  shown: Device,
+  signal: AbortSignal,
+): Promise<Outcome<Device> | null> {
   const changes = Object.keys(EFFECTS) as Change[];
   const choice = make("select", {}, ...changes.map((value) => make("option", { value }, BUTTONS[value])));
   const typed = confirmationField(fleet);
@@ -44,7 +49,7 @@ export function changeFleet(devices: Devices, fleet: string, signal: AbortSignal
     const change = chosen();
     const describe = (count: number) => `${counted(count, "device")} of fleet ${fleet} ${DONE[change]}`;
     const show = (count: number) => setText(progress, `${describe(count)} so far. Keep this page open.`);
-    return { words: `${describe(await devices.changeFleet(fleet, change, typed.value, show))}.` };
+    return { words: `${describe(await devices.changeFleet(fleet, shown, change, typed.value, show))}.` };
   };
   const content = [field("What to do with all its devices", choice), effect, confirmation, progress];
   return ask({ title: `Fleet ${fleet}`, content, action: "Change all", work }, signal);

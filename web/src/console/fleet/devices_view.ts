@@ -59,6 +59,10 @@ function listTools({ signal }: Screen, devices: Devices, device: Device): readon
     ? [rename]
     : [
         rename,
-        { text: "Manage fleet", label: `Manage fleet ${fleet}`, work: () => changeFleet(devices, fleet, signal) },
+        {
+          text: "Manage fleet",
+          label: `Manage fleet ${fleet}`,
+          work: () => changeFleet(devices, fleet, device, signal),
+        },
       ];
 }

@@ -124,13 +124,26 @@ export class Devices extends Members<Device> {
     return requestChange(this.api, path`/devices/${shown.device}/rename`, responses.DeviceEntry, body);
   }
 
-  /** Change all devices of a fleet, page by page, and return their number. `progress` gets the number so far. */
-  async changeFleet(fleet: string, change: Change, typed: string, progress: (count: number) => void): Promise<number> {
+  /**
+   * Change all devices of a fleet, page by page, and return their number. `progress` gets the number so far.
+   * It is refused if its device is no longer as `shown`.
+   */
+  async changeFleet(
+    fleet: string,
+    shown: Device,
+    change: Change,
+    typed: string,
+    progress: (count: number) => void,
+  ): Promise<number> {
+    const seen = { device: shown.device, suspended_at: shown.suspended_at, revoked_at: shown.revoked_at };
     let count = 0;
     let next: string | null = null;
     do {
       const route: string = path`/fleets/${fleet}/${change}` + (next === null ? "" : path`?next=${next}`);
-      const page = await requestChange(this.api, route, responses.FleetChange, confirmation(change, typed));
+      const page = await requestChange(this.api, route, responses.FleetChange, {
+        ...confirmation(change, typed),
+        seen,
+      });
       count += page.devices;
       next = page.next;
       progress(count);

@@ -110,8 +110,7 @@ class ModelView {
 
   /** Fetch and show the task's state and its newest versions. Returns whether they are about to change. */
   async #refresh(): Promise<boolean> {
-    const { api, rights } = this.screen;
-    const states = await fetchStates(api, rights, this.task, { view: "versions" });
+    const states = await fetchStates(this.screen.api, this.task, { view: "versions" });
     const [state] = states.tasks;
     const { versions, next } = state?.newest ? await this.#models.versions(this.task, null) : NO_VERSIONS;
     // The older pages that the user has asked for stay, if they still follow the first one.

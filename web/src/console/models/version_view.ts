@@ -25,7 +25,7 @@ export async function showVersion(screen: Screen, task: string, number: number):
   await updates.follow(async () => {
     const [version, states] = await Promise.all([
       models.version(task, number),
-      fetchStates(screen.api, screen.rights, task, { version: String(number) }),
+      fetchStates(screen.api, task, { version: String(number) }),
     ]);
     const [state] = states.tasks;
     if (shown.differsFrom(version, state && usesOf(state, number), state?.clients, states.monitoring, states.gaps)) {

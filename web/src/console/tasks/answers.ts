@@ -13,39 +13,15 @@ import { describeStatus } from "../runs/words";
 import { lacks, linkToSubject } from "./state";
 import { describeClients, describePlaces, describeResult } from "./words";
 
-/** Create the four tiles. Each has its name in `data-answer`. */
 export function drawAnswers(state: TaskState, rights: Rights, hasEndpoints: boolean): HTMLElement {
-  const tiles = {
-    live: describeLive(state, hasEndpoints),
-    clients: describeData(state, rights),
-    running: describeWork(state),
-    needs: describeNeeds(state, rights),
-  };
-  const made = figures(Object.values(tiles));
-  for (const [at, name] of Object.keys(tiles).entries()) {
-    made.children[at]?.setAttribute("data-answer", name);
-  }
+  const made = figures([
+    describeLive(state, hasEndpoints),
+    describeData(state, rights),
+    describeWork(state),
+    describeNeeds(state, rights),
+  ]);
   made.classList.add("task-figures");
-  return markState(made, state);
-}
-
-/** Give an element that shows a task the codes and numbers behind its words, as `data-` attributes. */
-export function markState(element: HTMLElement, state: TaskState): HTMLElement {
-  const { task, condition, live, offered, rejected, devices, running, needs, schedules, next_step: step } = state;
-  Object.assign(element.dataset, {
-    task,
-    condition,
-    live: live?.version ?? "",
-    offered: offered?.version ?? "",
-    rejected: rejected?.version ?? "",
-    devices: devices?.total ?? "",
-    suspended: devices?.suspended ?? "",
-    running: running.map(({ id }) => id).join(" "),
-    paused: schedules.map(({ schedule }) => schedule.is_paused).join(" "),
-    needs: needs.map(({ code }) => code).join(" "),
-    step: step.code,
-  });
-  return element;
+  return made;
 }
 
 function describeLive(state: TaskState, hasEndpoints: boolean): Tile {

@@ -12,7 +12,6 @@ import { linkToRun } from "../runs/names";
 import { describeStatus } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
-import { markState } from "./answers";
 import { drawGaps, drawProblems } from "./problems";
 import { fetchStates, isBusy } from "./state";
 import { Slot, Updates } from "./updating";
@@ -68,7 +67,7 @@ export async function showHome(screen: Screen): Promise<void> {
   filter.addEventListener("input", showRows);
 
   await updates.follow(async () => {
-    const { tasks, gaps } = await fetchStates(screen.api, screen.rights, null);
+    const { tasks, gaps } = await fetchStates(screen.api, null);
     rows = sortTasks(tasks);
     const isEmpty =
       gaps.length === 0 &&
@@ -129,7 +128,7 @@ const COLUMNS: readonly Column<TaskState>[] = [
         isPretrainedTask(state.task) ? "Pretrained detector" : findTitle(state),
       ),
   },
-  { title: "State", cell: (state) => markState(badge(nameCondition(state), TONES[state.condition]), state) },
+  { title: "State", cell: (state) => badge(nameCondition(state), TONES[state.condition]) },
   { title: "Model", cell: drawModel },
   { title: "Clients", cell: (state) => describeClients(state) || null },
   { title: "Latest run", look: "wide", cell: drawRun },

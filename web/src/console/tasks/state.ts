@@ -2,7 +2,6 @@
 
 import type { Api } from "../../api";
 import { linkTo, linkToTask } from "../../links";
-import type { Rights } from "../../signin/rights";
 import { linkToVersion } from "../models/words";
 import { request } from "../readers";
 import { type Gap, type Subject, type TaskState, TaskStates } from "../responses";
@@ -14,7 +13,7 @@ type Extra = { readonly view: "versions" } | { readonly version: string };
  * Fetch what the user may know about the task `only`, or about all tasks. The service takes the user's rights from the
  * token. Throws `Failure` if the tasks cannot be listed.
  */
-export function fetchStates(api: Api, _rights: Rights, only: string | null, extra?: Extra): Promise<TaskStates> {
+export function fetchStates(api: Api, only: string | null, extra?: Extra): Promise<TaskStates> {
   const query = only === null ? "" : `?${new URLSearchParams({ task: only, ...extra })}`;
   return request(api, `/state${query}`, TaskStates);
 }

@@ -57,7 +57,7 @@ class TaskView {
   /** Fetch and show the task's state. Returns whether it is about to change. */
   async #refresh(): Promise<boolean> {
     const { api, rights } = this.screen;
-    const states = await fetchStates(api, rights, this.task);
+    const states = await fetchStates(api, this.task);
     const { tasks, gaps } = states;
     const [state] = tasks;
     this.#slots.notes.show(drawGaps(gaps, state === undefined ? null : findTitle(state)));
