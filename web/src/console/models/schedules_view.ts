@@ -74,7 +74,7 @@ export class ScheduleCards {
   }
 
   #draw(entry: ScheduleEntry): HTMLElement {
-    const { schedule, attempts } = entry;
+    const { schedule, attempts, waiting } = entry;
     const title = TITLES[schedule.purpose];
     const table = new Table(title, COLUMNS, ({ id }) => id);
     table.show(attempts);
@@ -89,6 +89,7 @@ export class ScheduleCards {
         tool(schedule.is_paused ? "Resume" : "Pause", `pause-${name}`, () => this.#togglePause(schedule)),
         schedule.architecture === "federated" && tool("Change", `set-${name}`, () => this.#set(schedule)),
       ),
+      waiting !== null && !schedule.is_paused && paragraph(waiting.sentence, "warning"),
       figures(listScheduleFigures(entry)),
       table.element,
       attempts.length === 0 && hint("It has not been due yet."),
