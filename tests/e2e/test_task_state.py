@@ -105,7 +105,7 @@ def test_the_list_and_the_overview_show_the_offered_version_and_a_suspended_flee
     tab = see(person=site.operator).page
     tab.route(lambda url: urlsplit(url).path == "/api/state", lambda route: route.fulfill(json=answer_with(state)))
     tab.goto(f"{site.url}/#overview")
-    row = tab.get_by_role("row").filter(has=tab.locator("[data-task=objects]"))
+    row = tab.get_by_role("row").filter(has=tab.get_by_role("link", name="objects", exact=True))
     expect(row).to_contain_text(re.compile(r"rolled outVersion 1 \(newest: 7\)Accuracy 91\.0.%3 devices, suspended"))
     row.get_by_role("link").click()
     expect(figure(tab, "On devices")).to_contain_text(re.compile(r"Version 1Accuracy 91\.0"))

@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 import edgetrain
+from edgetrain import __version__
 from edgetrain.common import row_keys
-from edgetrain.contracts import DeviceRow
+from edgetrain.contracts import DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.changes import StoredChange
 from edgetrain.deployment.handlers import route_entry
 from edgetrain.sdk.users.changes import REFUSALS, USAGE_REFUSALS
@@ -158,6 +159,10 @@ def test_a_rollback_names_both_versions_and_a_refusal_its_reason(console):
 def test_a_rollout_names_its_stages_and_what_it_replaces(console):
     for version in (3, 4):
         console.cloud.publish(version)
+    report = DeviceReport(task="objects", version=2, software=__version__, pictures=0, errors=0, queued=0, dropped=0)
+    console.cloud.devices.put_report(
+        ReportRow(device="0" * 32, report=report, reported_at=console.cloud.clock().isoformat())
+    )
     stages = {"percents": [10, 50, 100], "wait_seconds": 86_400, "needs_counts": False}
     assert re.fullmatch(
         r"Rolled version 3 of objects out in stages of 10, 50 and 100 % \(at least 1 day each\), "

@@ -26,7 +26,7 @@ CALLERS = {
     },
     "scope admin": ({"scope": "edgetrain/admin"}, {"runs", "release", "fleet"}),
 }
-FOR_ALL = {"GetRunDetails", "ListModels"}
+FOR_ALL = {"GetRunDetails", "ListModels", "GetState"}
 #: A schedule both starts runs and releases versions.
 OF_SCHEDULES = {"SetSchedule", "SetScheduleStages", "PauseSchedule", "ResumeSchedule"}
 
