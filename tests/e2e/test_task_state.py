@@ -42,6 +42,8 @@ def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions:
     asked: list[str] = []
     tab.on("request", lambda request: asked.append(urlsplit(request.url).path) if "/api/" in request.url else None)
     of_versions = {"/api/state", f"/api/models/{TASK}/versions"}
+    models = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False).models
+    first, second = (models.show(TASK, version).lineage["run_id"] for version in versions)
     a_run = re.compile(r"Run \d+, ")
     screens = {
         "overview": ({"/api/state"}, "table[aria-label=Tasks]", a_run),
@@ -49,9 +51,9 @@ def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions:
         f"tasks/{TASK}/versions": (of_versions, "td[data-title=Origin]", a_run),
         f"tasks/{TASK}/versions/v.{versions[0]}": (of_versions, ".card:has(h2:text-is('Lineage'))", a_run),
         f"tasks/{TASK}/clients": ({"/api/plans/options", "/api/devices"}, "#at-task .figures", "Training examples"),
-        "compare/state-first/state-second": ({"/api/runs", "/api/runs/state-first"}, "#differences", "Settings"),
-        "runs/state-first": ({"/api/runs/state-first", "/api/runs/state-first/details"}, "#run-figures", "cost"),
-        "new-run/state-first": ({"/api/plans/options", "/api/plans"}, "#estimate", "cost"),
+        f"compare/{first}/{second}": ({"/api/runs", f"/api/runs/{first}"}, "#differences", "Settings"),
+        f"runs/{first}": ({f"/api/runs/{first}", f"/api/runs/{first}/details"}, "#run-figures", "cost"),
+        f"new-run/{first}": ({"/api/plans/options", "/api/plans"}, "#estimate", "cost"),
         "trainings": ({"/api/trainings"}, "#at-watch", "All trainings"),
         "devices": ({"/api/devices"}, "#at-devices", "Name begins with"),
     }
