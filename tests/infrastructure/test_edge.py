@@ -229,7 +229,7 @@ GRANTS = {
         *rows("GetItem Query", "TICKETS#*"),
         *rows("Query", "RUNS"),
         *rows("GetItem", "OPEN#*", "RUN-INDEX"),
-        *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX"),
+        *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX", "RUNS"),
         f"states:DescribeExecution {EXECUTIONS}",
     },
     "LaunchRun": {
