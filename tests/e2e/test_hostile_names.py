@@ -144,9 +144,15 @@ STATE = {
 DEFAULTS = {"rounds": 1, "seed": 0, "client": {}}
 PART = quote(NAME, safe="'()")
 ANSWERS: dict[str, Any] = {
-    "/runs": {"runs": [RUN], "differences": [{"setting": NAME, "values": {NAME: NAME}}]},
-    "/runs/other": {"run": {**RUN, "run_id": "other"}, "rounds": [], "after": 0, "more": False},
-    f"/runs/{PART}": {"run": RUN, "rounds": [ROUND], "after": 1, "more": False},
+    "/runs": {"runs": [RUN]},
+    f"/runs/{PART}": {
+        "run": RUN,
+        "rounds": [ROUND],
+        "after": 1,
+        "more": False,
+        "beside": [{"run": {**RUN, "run_id": "other"}, "rounds": [], "after": 0, "more": False}],
+        "differences": [{"setting": NAME, "values": {NAME: NAME}}],
+    },
     f"/runs/{PART}/details": {
         "run_id": NAME,
         "task": NAME,

@@ -15,7 +15,6 @@ import pytest
 from playwright.sync_api import Page, expect
 
 import edgetrain
-from edgetrain.sdk.cloud.ticks import invoke_tick
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import Open, Site
@@ -23,7 +22,7 @@ from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
 from tests.helpers.task_life.devices import DeviceProcess
 from tests.helpers.task_life.entrances import RUN_MS, Entrances
-from tests.helpers.task_life.model import DEVICES, Model, Step, plan_steps
+from tests.helpers.task_life.model import DEVICES, Model, plan_steps
 
 PUMPS = ROOT / "examples" / "pumps"
 #: A seed whose few steps have every kind of action.
@@ -204,8 +203,6 @@ def test_screens_and_devices_agree(
         print(f"step {number} by {entrance}: {step}")  # noqa: T201
         entrances.take(step, entrance)
         model.apply(step)
-        if step == Step("roll_back"):
-            invoke_tick(site.api.cloud.connection, "RunSchedules", {"task": task})
         versions = ask_devices(devices, model)
         check_state(entrances, model, versions)
         for tab in tabs.values():

@@ -17,11 +17,13 @@ from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.fakes.task_facts import answer_with, offer, state_of, with_clients, with_versions
 
+RUNS = ("state-first", "state-second")
+
 
 @pytest.fixture(scope="module")
 def versions(site: Site, player: Player) -> list[int]:
     """Publish two versions, each by its own run."""
-    for name in ("state-first", "state-second"):
+    for name in RUNS:
         assert player.play(name, rounds=1, clients_per_round=2).status == "SUCCEEDED"
     deployment = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False)
     return [deployment.state(TASK).tasks[0].newest.version - back for back in (1, 0)]
@@ -42,16 +44,15 @@ def test_each_screen_takes_at_most_two_requests(site: Site, see: Open, versions:
     asked: list[str] = []
     tab.on("request", lambda request: asked.append(urlsplit(request.url).path) if "/api/" in request.url else None)
     of_versions = {"/api/state", f"/api/models/{TASK}/versions"}
-    models = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False).models
-    first, second = (models.show(TASK, version).lineage["run_id"] for version in versions)
+    first, second = RUNS
     a_run = re.compile(r"Run \d+, ")
     screens = {
         "overview": ({"/api/state"}, "table[aria-label=Tasks]", a_run),
         f"tasks/{TASK}": (of_versions, ".task-figures", a_run),
         f"tasks/{TASK}/versions": (of_versions, "td[data-title=Origin]", a_run),
         f"tasks/{TASK}/versions/v.{versions[0]}": (of_versions, ".card:has(h2:text-is('Lineage'))", a_run),
-        f"tasks/{TASK}/clients": ({"/api/plans/options", "/api/devices"}, "#at-task .figures", "Training examples"),
-        f"compare/{first}/{second}": ({"/api/runs", f"/api/runs/{first}"}, "#differences", "Settings"),
+        f"tasks/{TASK}/clients": ({"/api/plans/options", "/api/devices"}, "#at-task .figures", "Last changed"),
+        f"compare/{first},{second}": ({"/api/runs", f"/api/runs/{first}"}, "#differences", "Settings"),
         f"runs/{first}": ({f"/api/runs/{first}", f"/api/runs/{first}/details"}, "#run-figures", "cost"),
         f"new-run/{first}": ({"/api/plans/options", "/api/plans"}, "#estimate", "cost"),
         "trainings": ({"/api/trainings"}, "#at-watch", "All trainings"),

@@ -415,6 +415,7 @@ GRANTS = {
         "s3:PutObject ${ModelsBucket.Arn}/schedules/*/rollout.json",
         *rows("GetItem PutItem", "ROLLOUTS", "SCHEDULES"),
         *rows("Query", "DEVICES", "SCHEDULES"),
+        *rows("PutItem DeleteItem", "ATTENTION"),
         *READS_TASK_DEVICES,
         *rows("BatchGetItem", "SOURCES"),
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),

@@ -207,3 +207,7 @@ test("a version is measured where its task has data, and first where it was test
   expect(list({ imported: 5, sites: ["north"] }, "sites")).toEqual(["sites", "cloud"]);
   expect(list({})).toEqual(["cloud", "sites", "devices"]);
 });
+
+test("a version whose roll-out has halted is proposed for a trial", () => {
+  expect(proposePercent({ ...ROLLOUT, state: "HALTED" }, ROLLOUT.version, { count: 4, isExact: true })).toBe(25);
+});

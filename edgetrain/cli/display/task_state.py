@@ -17,9 +17,9 @@ from edgetrain.server.reports import numbers
 COMMANDS: Final[Mapping[StepCode, str]] = {
     "follow_run": "runs follow {id}",
     "follow_training": "trainings show {id}",
-    "follow_promotion": "tasks state {task}",
+    "follow_promotion": "models list --task {task}",
     "follow_attempt": "schedule {task}",
-    "follow_rollout": "tasks state {task}",
+    "follow_rollout": "devices list",
     "unknown": "doctor",
     "compare": "evaluate {task} --version {version} --version {beside} --devices {devices}",
     "promote": "models promote {task} --version {version}",

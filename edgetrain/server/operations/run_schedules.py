@@ -34,13 +34,14 @@ from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.schedules.attention import note_problem
 from edgetrain.server.operations.schedules.comparing import compare_with_live, follow_evaluation
-from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
+from edgetrain.server.operations.schedules.fates import follow_release
 from edgetrain.server.operations.schedules.planning import make_attempt, plan_attempt
 from edgetrain.server.operations.schedules.releasing import is_served, promote_version, roll_out_version
 from edgetrain.server.operations.schedules.services import CentralServices, RetrainingStores, Services
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
 from edgetrain.server.state.change_entries import caused_by
 from edgetrain.server.state.live_version import find_live_version, read_manifest
+from edgetrain.server.state.rejection_pauses import pause_after_rejection
 from edgetrain.server.state.schedule_attention import update_attention
 
 #: After this time, a tick begins no further schedule. The others wait for the next tick.
@@ -140,7 +141,7 @@ def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -
     if schedule.purpose != "retrain" or schedule.is_removed:
         return schedule
     rollout = stores.devices.rollout(schedule.task)
-    schedule = pause_after_rejection(stores, schedule, rollout, now)
+    schedule = pause_after_rejection(stores.models, stores.schedules, schedule, rollout, now)
     # Only the function of federated runs may start the promotions that a release needs.
     if schedule.release is None or isinstance(services, CentralServices):
         return schedule

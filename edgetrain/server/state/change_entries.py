@@ -101,6 +101,13 @@ def record_change(
     complete("done", None)
 
 
+@contextmanager
+def outside_entry() -> Iterator[None]:
+    """Let what a block changes have entries of its own, because it only follows from the open one."""
+    with _open_details.set(None):
+        yield
+
+
 def is_recording() -> bool:
     """Return whether an entry is open."""
     return _open_details.get() is not None

@@ -8,8 +8,10 @@ import "./chart.css";
 import "./forms.css";
 import "./table.css";
 import "./tasks/tasks.css";
+import { failureOf } from "../failures";
 import type { Link, PageName } from "../links";
 import { showPredict } from "../predict/predict";
+import { isTemporary, wait } from "../retrying";
 import { showChanges } from "./changes_view";
 import { showDevice } from "./fleet/device_view";
 import { showDevices } from "./fleet/devices_view";
@@ -23,6 +25,9 @@ import { showTask } from "./tasks/sections";
 import { showTraining, showTrainings } from "./trainings_view";
 
 export { askForNewPassword, offerPassword } from "./account";
+
+/** A view that could not be opened, because the service was busy or away, is tried again after this time. */
+const RETRY_SECONDS = 15;
 
 type View = (screen: Screen, names: readonly string[]) => Promise<void>;
 
@@ -41,15 +46,28 @@ const VIEWS: Partial<Record<PageName, View>> = {
 /** Show the view that a link names, until `signal` is aborted. */
 export async function open(link: Link, root: HTMLElement, context: Context, signal: AbortSignal): Promise<void> {
   const replaced = new AbortController();
-  const screen = new Screen(root, context, AbortSignal.any([signal, replaced.signal]), () => {
+  const reopen = () => {
     replaced.abort();
     return open(link, root, context, signal);
-  });
+  };
+  const screen = new Screen(root, context, AbortSignal.any([signal, replaced.signal]), reopen);
   const show = async () => (link.page === "tasks" ? showTask(screen, link) : VIEWS[link.page]?.(screen, link.names));
-  await screen.load(() =>
-    show().catch((error: unknown) => {
-      screen.show(); // it is no longer loading
-      throw error;
-    }),
-  );
+  try {
+    await show();
+  } catch (error) {
+    if (screen.signal.aborted) {
+      return;
+    }
+    const failure = failureOf(error);
+    screen.show(); // it is no longer loading
+    context.notice.show(failure, () => void reopen());
+    if (isTemporary(failure)) {
+      void wait(Math.max(failure.facts.seconds ?? 0, RETRY_SECONDS), screen.signal).then(async () => {
+        if (!screen.signal.aborted) {
+          context.notice.withdraw(failure);
+          await reopen();
+        }
+      });
+    }
+  }
 }

@@ -574,6 +574,7 @@ export const WatchedRun = record({
   after: number,
   more: flag,
   live: optional(LiveRound),
+  measuring: optional(Waiting),
   comparisons: orElse(listOf(RunEntry), []),
   beside: orElse(listOf(RunRounds), []),
   differences: orElse(listOf(Difference), []),

@@ -42,6 +42,7 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     reply = WatchedRun(
         **dict(own),
         live=rounds.live(state.row, admin=admin) if state.status == "RUNNING" else None,
+        measuring=rounds.find_measuring(state.row, admin=admin) if state.status == "RUNNING" else None,
         comparisons=_list_comparisons(runs, rounds, own.run, admin=admin),
         beside=tuple(beside),
         differences=rounds.differences(recorded, admin=admin) if len(recorded) > 1 else (),

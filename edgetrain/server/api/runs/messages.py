@@ -217,6 +217,7 @@ class WatchedRun(RunRounds):
     """A run with its finished rounds and the round in progress."""
 
     live: LiveRound | None
+    measuring: Waiting | None = optional("Set while a run without rounds waits for devices or sites.")
     comparisons: tuple[RunEntry, ...] = Field(default=(), description="Those that it has caused, oldest first.")
     beside: tuple[RunRounds, ...] = Field(default=(), description="Those of the runs of `beside` that exist.")
     differences: tuple[Difference, ...] = Field(

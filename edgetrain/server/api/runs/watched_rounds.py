@@ -43,6 +43,7 @@ from edgetrain.server.api.runs.messages import (
     RunEntry,
     RunPrivacy,
     Spread,
+    Waiting,
     WatchedRound,
 )
 from edgetrain.server.api.runs.reasons import reason_of
@@ -194,6 +195,17 @@ class WatchedRounds:
             return live
         # Other callers do not get the names of the sites for which the round waits.
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
+
+    def find_measuring(self, row: RunRow, *, admin: bool) -> Waiting | None:
+        """Return the devices or sites for which a run without rounds waits, or None."""
+        if row.rounds:
+            return None
+        try:
+            record = self._history.record(row.run_id)
+        except ObjectNotFound:  # it is being started
+            return None
+        waiting = waiting_of(record, EVALUATION_ROUND, self._tickets, self._sites, self._clock())
+        return waiting if admin or waiting is None else waiting.model_copy(update={"sites": ()})
 
     def has_diverged(self, state: RunState) -> bool:
         """Return whether a run has failed because the numbers in its model or its updates grew too large.

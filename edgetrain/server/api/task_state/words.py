@@ -37,7 +37,7 @@ def name_devices(task: str) -> Subject:
 def describe_progress(run: RunEntry, waiting: Waiting | None) -> str:
     """Return how far a run in progress is, and for whom its round waits."""
     if not run.rounds:
-        return "Measuring a version."
+        return "Measuring a version." if waiting is None else f"Measuring waits for {_describe_awaited(waiting)}."
     if waiting is None:
         return f"{run.rounds_done} of {counted(run.rounds, 'round')} done."
     return f"Round {run.rounds_done + 1} of {run.rounds} waits for {_describe_awaited(waiting)}."

@@ -1,7 +1,7 @@
 """Keep the API in step with the devices for a version that a schedule has released, by following its roll-out.
 
-RunSchedules (`run_schedules.py`) calls the two public functions each minute for the schedules that retrain, and stores
-what they return. An *attempt* is a schedule's work for one due time. The schedule's *release* is the ended attempt
+RunSchedules (`run_schedules.py`) calls `follow_release` each minute for the schedules that retrain, and stores
+what it returns. An *attempt* is a schedule's work for one due time. The schedule's *release* is the ended attempt
 whose version is still followed. Its `outcome` says where that version is:
 
 - `in_stages`: a growing share of the devices gets it. It is promoted once it has passed all stages.
@@ -13,37 +13,12 @@ A promotion is an execution of the state machine `Promotion`, and `services.prom
 Nothing here waits for it: a function returns the release unchanged, and is called again a minute later.
 """
 
-from datetime import datetime
-
 from edgetrain.contracts import Rollout
-from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
+from edgetrain.contracts.schedules import Attempt
 from edgetrain.server.operations.schedules.releasing import end_overtaken, promote_version, start_promotion
-from edgetrain.server.operations.schedules.services import EdgeServices, RetrainingStores, explain_failure
+from edgetrain.server.operations.schedules.services import EdgeServices, explain_failure
 from edgetrain.server.state.live_version import read_served_pointer
-from edgetrain.server.state.rejections import warn_if_still_served
-
-
-def pause_after_rejection(
-    stores: RetrainingStores, schedule: TaskSchedule, rollout: Rollout | None, now: datetime
-) -> TaskSchedule:
-    """Return the schedule, paused if the task's roll-out has halted or was rolled back since the schedule was set.
-
-    Each rejection pauses it only once (`paused_by_rollout`), so that an operator can resume it. While the pause lasts,
-    its reason is renewed, because it warns for as long as the API still serves the rejected version.
-    """
-    if rollout is None or rollout.rejected_version is None:
-        return schedule
-    if schedule.paused_by_rollout != rollout.number:
-        # A rejection from before the schedule was set does not pause it. A roll-out's time has only whole seconds.
-        if datetime.fromisoformat(rollout.changed_at) < datetime.fromisoformat(schedule.set_at).replace(microsecond=0):
-            return schedule
-        pause = {"is_paused": True, "paused_at": format_time(now), "paused_by_rollout": rollout.number}
-        # `asked_at` is a requested extra attempt, which the pause cancels.
-        schedule = schedule.model_copy(update={**pause, "asked_at": None, "is_paused_by_operator": False})
-    if not schedule.is_paused or schedule.is_paused_by_operator:
-        return schedule
-    warning = warn_if_still_served(stores.models, stores.schedules.schedules(schedule.task), rollout)
-    return schedule.model_copy(update={"pause_reason": f"{_describe_rejection(rollout)}. {warning or ''}".strip()})
+from edgetrain.server.state.rejection_pauses import describe_rejection
 
 
 def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | None) -> Attempt | None:
@@ -58,7 +33,7 @@ def follow_release(services: EdgeServices, release: Attempt, rollout: Rollout | 
     if release.outcome == "in_stages" and services.promotions.named(release.id) is not None:
         return _promote(services, release)
     if rollout is not None and rollout.rejected_version == release.version:
-        return release.end("withdrawn", _describe_rejection(rollout))
+        return release.end("withdrawn", describe_rejection(rollout))
     if release.outcome == "promoted":
         return release
     if rollout is None or rollout.ordered.version != release.version:
@@ -102,11 +77,3 @@ def _undo_promotion(services: EdgeServices, release: Attempt) -> Attempt | None:
     return release.end(
         "failed", f"the API did not return to version {release.live_version}: {explain_failure(execution)}"
     )
-
-
-def _describe_rejection(rollout: Rollout) -> str:
-    """Return the reason for a pause or a withdrawal, as a clause without a full stop."""
-    if rollout.state != "HALTED":
-        return f"version {rollout.rejected_version} was rolled back"
-    reason = f": {rollout.halt_reason.removesuffix('.')}" if rollout.halt_reason else ""
-    return f"the roll-out of version {rollout.rejected_version} has halted{reason}"

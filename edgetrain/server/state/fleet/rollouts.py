@@ -42,6 +42,7 @@ from edgetrain.server.state.deleted_versions import refuse_deleted_version
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.lapses import apply_lapse
+from edgetrain.server.state.rejection_pauses import store_pauses
 from edgetrain.server.state.rejections import announce_pause, warn_if_still_served
 from edgetrain.server.state.seen import apply_once, check_rollout
 from edgetrain.server.state.version_interfaces import find_change
@@ -141,6 +142,7 @@ class Rollouts:
         def changed(current: Rollout | None) -> Rollout:
             # This function runs again if another writer has changed the row meanwhile.
             check_rollout(seen, current)
+            store_pauses(self.models, self.devices.schedules, current, self.now())
             refuse_deleted_version(self.models.get, manifest.task, manifest.version)
             if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
                 # The order is renewed, because the stored one may come from a backup and be older than what
@@ -192,6 +194,7 @@ class Rollouts:
         schedules = self.devices.schedules.schedules(task)
         candidates = self._find_candidates(task)
         stored = self.devices.change_rollout(task, apply_once(changed))
+        store_pauses(self.models, self.devices.schedules, stored, self.now())
         done = RolloutDocument.of(stored, warn_if_still_served(self.models, schedules, stored))
         done = done.model_copy(update={"notice": announce_pause(schedules)})
         note(pauses_schedule=done.notice is not None)

@@ -506,6 +506,14 @@ def test_a_round_counts_its_places_and_not_its_tickets(api: Api) -> None:
     assert waiting(api) is None
 
 
+def test_a_measurement_says_for_whom_it_waits(api: Api) -> None:
+    start(api, "one", rounds=0, base_version=1, cohort={"device": 3})
+    assert watched(api, "one").measuring is None, "it is not open yet"
+    open_round(api, received=1)
+    until = "1970-01-01T00:35:00.000+00:00"
+    assert watched(api, "one").measuring == Waiting(kind="device", places=3, received=1, until=until)
+
+
 def test_a_private_round_waits_alike_whoever_has_answered(api: Api) -> None:
     start(api, "one", cohort={"device": 3}, privacy={"epsilon": 8}).cohort(1, 1)
     seen = []

@@ -62,6 +62,19 @@ def test_a_rollback_names_the_pause_also_if_no_schedule_has_promoted_the_version
     assert cloud.rollouts.roll_back("toy").notice is None, "it is paused already"
 
 
+def test_a_rollback_pauses_the_schedule_before_any_tick(cloud):
+    cloud.rollouts.roll_back("toy")
+    assert (cloud.row.is_paused, cloud.row.pause_reason.endswith("was rolled back.")) == (True, True)
+    assert [one.kind for one in cloud.devices.monitoring.list_attention()] == ["schedule"]
+
+
+def test_a_halt_pauses_the_schedule_also_if_the_next_roll_out_comes_before_a_tick(cloud):
+    cloud.halt()
+    cloud.rollouts.roll_out(cloud.versions[-1], 30)
+    cloud.tick()
+    assert (cloud.row.is_paused, "has halted: its answers differ" in cloud.row.pause_reason) == (True, True)
+
+
 @pytest.mark.parametrize("how", ["halt", "rollback"])
 @pytest.mark.parametrize("was_promoted", [False, True])
 def test_what_a_person_has_promoted_stays_and_the_messages_say_so(cloud, how, was_promoted):

@@ -21,7 +21,11 @@ const MAX_PROPOSED_DEVICES = 100;
 
 /** List the places where a task has data, first the one where the version was tested. If none is known, list all. */
 export function listPlaces(clients: TaskClients | null, testedBy?: string): readonly (typeof PLACES)[number][] {
-  const counts = { cloud: clients?.imported, sites: clients?.sites.length, devices: clients?.devices };
+  const counts = {
+    cloud: clients?.imported,
+    sites: clients?.sites.length,
+    devices: clients?.devices || clients?.are_devices_suspended,
+  };
   const places = PLACES.filter(([place]) => counts[place]);
   return [...(places.length > 0 ? places : PLACES)].sort(
     ([one], [other]) => Number(other === testedBy) - Number(one === testedBy),
@@ -112,9 +116,13 @@ async function askRun(
       ...(force.checked && { force: true }),
     };
     const runs = new Runs(screen.api);
-    const { refusal } = await runs.plan(input);
-    if (refusal !== null) {
-      throw new Failure("run-refused", { detail: refusal });
+    if (where.value === "devices" && clients?.are_devices_suspended) {
+      throw new Failure("run-refused", { detail: "the task's devices are suspended: restore them under Clients" });
+    }
+    const { refusal, too_few_devices: lack } = await runs.plan(input);
+    const detail = refusal ?? lack;
+    if (detail !== null) {
+      throw new Failure("run-refused", { detail });
     }
     return runs.start(input);
   };

@@ -13,10 +13,11 @@ export interface FleetSize {
 }
 
 /**
- * Return the share that the dialog proposes: a trial of one device or more, if the version replaces an older one.
+ * Return the share that the dialog proposes: a trial of one device or more, if the version replaces an older one or has halted.
  */
 export function proposePercent(rollout: Rollout | null, version: number, { count }: FleetSize): number {
-  if (rollout === null || version <= rollout.version || count === 0) {
+  const hasHalted = rollout?.state === "HALTED" && rollout.version === version;
+  if (rollout === null || (version <= rollout.version && !hasHalted) || count === 0) {
     return 100;
   }
   return Math.max(USUAL_PERCENT, Math.round(100 / count));

@@ -103,6 +103,7 @@ export async function askRollout(
     ...beforeGoingLive(verdict, comparison),
     adviseComparing(comparison),
     newer !== null && paragraph(`This is older than version ${newer}, which is rolled out now.`, "warning"),
+    warnOfRejection(shown, version),
     ...extent.parts,
     isAdvancing(rollout) &&
       hint(
@@ -120,6 +121,15 @@ export async function askRollout(
   ];
   const work = () => forcing.send((force) => models.rollOut(task, version, extent.read(), force, rollout));
   return ask({ title: `Roll out version ${version} of ${task}?`, content, action: "Roll out", work }, signal);
+}
+
+/** Warn if the last roll-out has taken this version from the devices. */
+function warnOfRejection({ rollout, rolled_back: rolledBack }: Model, version: number): HTMLElement | false {
+  if (rollout?.state === "HALTED" && rollout.version === version) {
+    const reason = rollout.halt_reason === null ? "" : `: ${rollout.halt_reason.replace(/\.$/, "")}`;
+    return paragraph(`The last roll-out of this version has halted${reason}.`, "warning");
+  }
+  return rolledBack === version && paragraph("The devices were rolled back from this version.", "warning");
 }
 
 /** Fetch what is in use now, because the page behind a dialog may be out of date. */

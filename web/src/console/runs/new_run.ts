@@ -151,7 +151,7 @@ function refusalOf({ refusal, is_name_taken: isTaken, too_few_devices: lack }: P
   if (isTaken) {
     return "another run has this name: choose a different one, or leave the name empty";
   }
-  return refusal ?? (lack === null ? null : `${lack}: add devices under Clients first`);
+  return refusal ?? (lack === null ? null : `${lack}: add devices under Clients first, or restore suspended ones`);
 }
 
 function described(plan: Plan): readonly Child[] {

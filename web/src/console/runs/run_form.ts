@@ -358,7 +358,7 @@ export class RunForm {
       budget === null ? "" : ` It has spent epsilon ${plain(budget.spent)} of its budget of ${plain(budget.epsilon)}.`;
     const counts = { "imported client": clients, device: devices, site: sites.length };
     const owners = Object.entries(counts).flatMap(([noun, count]) => (count === 0 ? [] : [counted(count, noun)]));
-    this.#about.textContent = `${title}: ${owners.join(", ") || "no imported clients, devices or sites yet"}.${spent}`;
+    this.#about.textContent = `${title}: ${owners.join(", ") || "no imported clients, and no device or site that may train"}.${spent}`;
     this.#imported.value = String(imported);
     this.#devices.value = String(imported === 0 ? Math.max(this.#chosen.devices_per_round, 1) : 0);
     fill(

@@ -17,6 +17,7 @@ import { type Details, type Live, type Round, Runs } from "./runs";
 import { type WatchedRun, watchDetails, watchRun } from "./watcher";
 import {
   adviseOn,
+  describeMeasuring,
   describeStatus,
   hasNewVersion,
   runFigures,
@@ -145,8 +146,8 @@ class RunView {
       const show = (details: Details) => this.#showDetails(details);
       void this.screen.load(() => watchDetails(this.#runs, current, rights.runs, show, signal));
     }
-    const { run, rounds, live } = watched;
-    setSentence(this.#status, statusWords(run, live));
+    const { run, rounds, live, measuring } = watched;
+    setSentence(this.#status, measuring === null ? statusWords(run, live) : describeMeasuring(measuring));
     this.#showHead(watched);
     this.#showTools(watched);
     fill(this.#live, ...(live === null ? [] : sharesOf(live).map(shareBar)));

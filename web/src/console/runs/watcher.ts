@@ -2,7 +2,7 @@
 
 import type { Failure } from "../../failures";
 import { type Pause, poll } from "../../retrying";
-import type { Details, Difference, Live, Round, Run, Runs } from "./runs";
+import type { Details, Difference, Live, Round, Run, Runs, Waiting } from "./runs";
 
 /** Seconds between two requests: while something is about to change, and otherwise. */
 const SECONDS = 3;
@@ -21,6 +21,7 @@ export interface RunRounds {
 
 export interface WatchedRun extends RunRounds {
   readonly live: Live | null;
+  readonly measuring: Waiting | null;
   readonly comparisons: readonly Run[];
   /** Those of the further runs that exist, and the settings in which all differ. */
   readonly beside: readonly RunRounds[];
@@ -58,8 +59,8 @@ export async function watchRun(
     if (signal.aborted) {
       return null;
     }
-    const { live, comparisons, beside, differences } = progress;
-    observer.updated({ ...extend(progress), live, comparisons, beside: beside.map(extend), differences });
+    const { live, measuring, comparisons, beside, differences } = progress;
+    observer.updated({ ...extend(progress), live, measuring, comparisons, beside: beside.map(extend), differences });
     const all = [progress, ...beside];
     if (all.some(({ more }) => more)) {
       return 0;

@@ -32,6 +32,10 @@ export function markDeleted(status: readonly [string, Tone], deletedAt: string |
   return deletedAt ? [`${status[0]}, deleted`, "plain"] : status;
 }
 
+export function describeMeasuring(waiting: Waiting, now = new Date()): string {
+  return `Measuring waits for ${awaited(waiting)}, at most until ${deadline(waiting.until, now)}.`;
+}
+
 export function statusWords(run: Run, live: Live | null, now = new Date()): string {
   const { status, rounds_done: done, rounds, model_version: version, error } = run;
   const published = version === null ? "" : ` The model was published as version ${version}.`;
