@@ -107,4 +107,4 @@ def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path
     (tmp_path / "schemathesis.toml").write_text(SETTINGS)
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=580)
     assert ended.returncode == 0, ended.stdout
-    assert "Tested: 43" in ended.stdout, ended.stdout  # all except for the document itself
+    assert "Tested: 44" in ended.stdout, ended.stdout  # all except for the document itself
