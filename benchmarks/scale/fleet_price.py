@@ -25,6 +25,7 @@ from edgetrain.server.api.rounds import pacing
 from edgetrain.server.api.routes.base import SMALL_MB
 from edgetrain.server.operations.health_sweep import PAGE_DEVICES, PAUSE_SECONDS
 from edgetrain.server.reports import prices
+from edgetrain.server.state.fleet.task_devices import IDLE_SECONDS_PER_DEVICE, SUMMARY_SECONDS_PER_DEVICE
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[2] / "docs" / "fleets.md"
@@ -59,6 +60,9 @@ TICKS = 2
 TICK_QUERIES = 6
 #: Read units with which WatchFleet checks one device's health.
 SWEEP_UNITS: Final = 1.1
+#: For each device in a summary: the read units of its row, report, check-in and counts, and the size of its id.
+SUMMARY_UNITS: Final = 4
+ID_KB: Final = 0.035
 PRICES: Final = {
     "API Gateway: requests": prices.HTTP_API_REQUEST,
     "API Gateway: data out": prices.DATA_OUT_GB,
@@ -72,6 +76,8 @@ PRICES: Final = {
     "shared counts: reads": prices.DYNAMODB_READ_UNIT,
     "shared counts: writes": prices.DYNAMODB_WRITE_UNIT,
     "shared counts: judging": prices.LAMBDA_GB_SECOND,
+    "summaries: reads": prices.DYNAMODB_READ_UNIT,
+    "summaries: writes": prices.DYNAMODB_WRITE_UNIT,
     "ticks: calls": prices.LAMBDA_REQUEST,
     "ticks: their time": prices.LAMBDA_GB_SECOND,
     "ticks: reads": prices.DYNAMODB_READ_UNIT,
@@ -168,6 +174,13 @@ def estimate_watching(sharing: int, *, is_staged: bool = False) -> dict[str, flo
     }
 
 
+def estimate_summaries(devices: int, *, is_awake: bool) -> dict[str, float]:
+    """Return what the tick's summaries of a large fleet use in a second."""
+    seconds = SUMMARY_SECONDS_PER_DEVICE if is_awake else IDLE_SECONDS_PER_DEVICE
+    sampled = 1 / seconds if devices > limits.SMALL_FLEET_DEVICES else 0
+    return {"summaries: reads": sampled * SUMMARY_UNITS, "summaries: writes": sampled * ID_KB}
+
+
 def price_month(
     devices: int, routes: tuple[str, ...], *, is_awake: bool = False, every: float | None = None
 ) -> dict[str, Any]:
@@ -176,6 +189,7 @@ def price_month(
     A row's `amount` is for one request. A fleet that `is_awake` is in a roll-out's stages.
     """
     used: Any = Counter(estimate_watching(devices if MODEL in routes else 0, is_staged=is_awake))
+    used.update(estimate_summaries(devices, is_awake=is_awake))
     pauses = {route: every or compute_pause(devices, route, len(routes), is_awake=is_awake) for route in routes}
     for route, pause in pauses.items():
         used.update(estimate_polls(devices, route, pause, len(routes), is_awake=is_awake))

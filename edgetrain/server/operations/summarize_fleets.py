@@ -24,11 +24,12 @@ def summarize_fleets(devices: DeviceStore, rollouts: Iterable[Rollout], now: dat
     at = now.timestamp()
     # The group of clients that ask for work is their task. The names of other groups begin with a slash.
     asked_for = {row.group for row in devices.pollers.current(at) if not row.group.startswith("/")}
+    by_task = {rollout.ordered.task: rollout for rollout in rollouts}
     failures = Failures()
     read = 0
-    for task in ALLOWANCE.take_shuffled(asked_for | {rollout.ordered.task for rollout in rollouts}):
+    for task in ALLOWANCE.take_shuffled(asked_for | by_task.keys()):
         with failures.collect(task):
-            read += devices.task_devices.renew_summary(task, at)
+            read += devices.task_devices.renew_summary(task, at, by_task.get(task))
         if read >= limits.SAMPLED_DEVICES:
             break
     failures.raise_first()

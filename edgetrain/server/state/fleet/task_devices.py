@@ -45,6 +45,11 @@ BROWSERS_TO = "b."
 DIGITS: Final = "0123456789abcdef"
 #: A stored summary is renewed after this time for each sampled device: 1 minute for 200, and 5 for a full sample.
 SUMMARY_SECONDS_PER_DEVICE: Final = 0.3
+#: The same unless a roll-out has changed within `ROLLING_SECONDS`. Idle devices report only every few minutes.
+IDLE_SECONDS_PER_DEVICE: Final = 1.0
+ROLLING_SECONDS: Final = 3_600
+#: The devices whose rows show that an operator has changed their whole fleet since its summary.
+WITNESSES: Final = 3
 #: If the ticks have not renewed it for this long, requests estimate from a small sample instead.
 SUMMARY_VALID_SECONDS: Final = 1_800
 #: The most names in each group of a summary.
@@ -75,6 +80,8 @@ class _StoredSample(Contract):
     #: The first few of those that share counts.
     sharing: tuple[str, ...] = ()
     sampled_at: float
+    #: Those of the first `WITNESSES` ids that an operator had not suspended.
+    active: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -221,10 +228,14 @@ class TaskDevices:
         ids = {device for page in pages for device in page.ids}
         return Candidates(sorted(ids), _estimate(ids, pages))
 
-    def renew_summary(self, task: str, now: float) -> int:
+    def renew_summary(self, task: str, now: float, rollout: Rollout | None = None) -> int:
         """Sample a large fleet and store the result, if that is due. Return how many devices were read."""
         pages, stored = self._look_up(task, now)
-        if _is_whole(pages) or (stored and now < stored.sampled_at + len(stored.ids) * SUMMARY_SECONDS_PER_DEVICE):
+        is_rolling = (
+            rollout is not None and now < datetime.fromisoformat(rollout.changed_at).timestamp() + ROLLING_SECONDS
+        )
+        seconds = SUMMARY_SECONDS_PER_DEVICE if is_rolling else IDLE_SECONDS_PER_DEVICE
+        if _is_whole(pages) or (stored and now < stored.sampled_at + len(stored.ids) * seconds):
             return 0
         sample = self.sample(task, now)
         health, sharing = self._assess(task, sample, now)
@@ -233,6 +244,7 @@ class TaskDevices:
             ids=(*sample.candidates.ids,),
             sharing=(*sorted(sharing - sample.candidates.idle)[: limits.SMALL_FLEET_DEVICES],),
             sampled_at=now,
+            active=_list_active(one.row for one in sample.devices[:WITNESSES]),
         )
         self._rows.put(*row_keys.dynamo_fleet_summary(task), row, expires_at=now + SUMMARY_VALID_SECONDS)
         return max(len(page.ids) for page in sample.pages)
@@ -362,10 +374,13 @@ class TaskDevices:
         return last is None
 
     def _look_up(self, task: str, now: float) -> tuple[Sequence[_Ids], _StoredSample | None]:
-        """Read as many ids as a small fleet has. If more follow, also the stored sample, unless that is too old."""
+        """Read as many ids as a small fleet has. If more follow, also the stored sample, unless that is outdated."""
         pages = self._read_ids(task, limits.SMALL_FLEET_DEVICES, None)
         stored = None if _is_whole(pages) else self._rows.get(*row_keys.dynamo_fleet_summary(task), _StoredSample)
-        return pages, stored if stored and now < stored.sampled_at + SUMMARY_VALID_SECONDS else None
+        if stored is None or now >= stored.sampled_at + SUMMARY_VALID_SECONDS:
+            return pages, None
+        rows = self._rows.get_many([(row_keys.DYNAMO_DEVICES, device) for device in stored.ids[:WITNESSES]], DeviceRow)
+        return pages, stored if _list_active(rows) == stored.active else None
 
     def _read_sample(self, task: str, pages: Sequence[_Ids], now: float) -> DeviceSample:
         return DeviceSample(tuple(self.find(task, {device for page in pages for device in page.ids}, now)), pages)
@@ -452,6 +467,10 @@ def _summarize(
         is_exact=count.is_exact,
         made_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds"),
     )
+
+
+def _list_active(rows: Iterable[DeviceRow]) -> tuple[str, ...]:
+    return tuple(row.device for row in rows if not (row.suspended_at or row.revoked_at))
 
 
 def _is_whole(pages: Sequence[_Ids]) -> bool:

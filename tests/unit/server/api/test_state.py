@@ -11,6 +11,7 @@ from edgetrain.common import row_keys
 from edgetrain.contracts import RunRow, TrainingRecord, VersionPromotion
 from edgetrain.errors import TransientError
 from edgetrain.server.api.task_state.work import RECENT_RUNS
+from edgetrain.server.state.fleet.task_devices import WITNESSES
 from edgetrain.server.state.run_index import StoredRunIndex
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.base import read_record
@@ -99,6 +100,19 @@ def test_a_suspended_fleet_is_still_there(world):
     assert world.state(ADMIN).condition == "suspended"
 
 
+def test_the_suspension_of_a_large_fleet_shows_before_its_next_summary(world):
+    cloud = world.cloud
+    world.add_devices(f"pump-{number}" for number in range(150))
+    assert cloud.record.renew_summary("objects", cloud.now) == 150
+    cloud.now += 100
+    assert (world.state().devices["suspended"], cloud.record.renew_summary("objects", cloud.now)) == (0, 0)
+    for row in list(cloud.devices.devices()):
+        cloud.devices.suspend(row.device, cloud.clock().isoformat())
+    assert world.state().condition == "suspended"
+    assert cloud.record.renew_summary("objects", cloud.now) == 150
+    assert world.state().devices["suspended"] == 150
+
+
 def test_an_absent_silent_or_unhealthy_device_needs_a_person(world):
     cloud = world.cloud
     cloud.report(cloud.enrol("silent"))
@@ -122,7 +136,7 @@ def test_a_large_fleet_is_not_sampled_and_its_troubles_are_counted(world):
     world.cloud.record.renew_summary("objects", world.cloud.now)
     world.cloud.table.reads.clear()
     state = world.state()
-    assert row_keys.DYNAMO_DEVICES not in world.cloud.table.reads
+    assert world.cloud.table.reads.count(row_keys.DYNAMO_DEVICES) == WITNESSES
     assert (state.devices["total"], state.devices["health"]) == (3 * limits.SMALL_FLEET_DEVICES + 2, [])
     assert [need["sentence"] for need in state.needs] == ["2 devices are unhealthy, such as na, nb."]
 

@@ -17,7 +17,7 @@ from edgetrain.contracts import Poller
 from edgetrain.contracts.fleet_summary import DeviceGroup, VersionDevices
 from edgetrain.federated.fleet.stage_plans import parse_stage_plan
 from edgetrain.server.operations.watch_fleet import watch_fleet
-from edgetrain.server.state.fleet.task_devices import SUMMARY_VALID_SECONDS
+from edgetrain.server.state.fleet.task_devices import IDLE_SECONDS_PER_DEVICE, SUMMARY_VALID_SECONDS, WITNESSES
 from tests.helpers.api.console import Console
 from tests.helpers.api.every_route import event_of
 from tests.helpers.fakes.devices import START, MemoryTable
@@ -90,9 +90,10 @@ def test_a_large_fleet_is_summarised_by_the_tick_also_without_a_roll_out(units):
     fleet.tick()
     units.clear()
     summary = fleet.record.summary("objects", fleet.now)
-    assert (summary.total, summary.examples, summary.is_exact, units[row_keys.DYNAMO_DEVICES]) == (300, 2_700, True, 0)
+    assert (summary.total, summary.examples, summary.is_exact) == (300, 2_700, True)
+    assert units[row_keys.DYNAMO_DEVICES] == WITNESSES
     fleet.report(fleet.enrol("late"))
-    fleet.now += 120
+    fleet.now += 300 * IDLE_SECONDS_PER_DEVICE
     fleet.tick()
     assert fleet.count().total == 301
     assert not fleet.record.summary("objects", fleet.now + SUMMARY_VALID_SECONDS).is_exact, "the ticks have stopped"
