@@ -25,8 +25,8 @@ from tests.helpers.task_life.entrances import RUN_MS, Entrances
 from tests.helpers.task_life.model import DEVICES, Model, plan_steps
 
 PUMPS = ROOT / "examples" / "pumps"
-#: A seed whose few steps have every kind of action.
-SHORT = (11, 13)
+#: A seed whose few steps have every kind of action, and a rollback on the page that pauses a schedule.
+SHORT = (50, 13)
 LONG_STEPS = 30
 
 

@@ -360,6 +360,8 @@ class Callers:
             site.site_leave()
 
     def _ask(self, function: str, method: str, path: str, **how: Any) -> requests.Response:
+        if method == "POST" and "headers" in how:
+            how["headers"] = how["headers"] | {"Idempotency-Key": str(uuid.uuid4())}  # as the console sends
         reply = self.api.request(method, path, **how)
         if not reply.ok:
             raise Refused(function)
@@ -447,6 +449,8 @@ def of_the_api(statement: Statement) -> bool:
         and function_of(statement) == "GetRun"
         and row_keys.DYNAMO_RUNS in statement.text
     )
+    # Only a rollback that pauses a schedule asks for attention (tests/e2e/test_task_life.py).
+    is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_ATTENTION in statement.text)
     # Only two finished evaluations give a comparison to store (tests/e2e/test_fleet_loop.py).
     is_used &= not ("PlanRun" in statement.role and statement.actions == ("s3:PutObject",))
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
