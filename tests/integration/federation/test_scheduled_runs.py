@@ -38,8 +38,8 @@ def test_corrected_labels_replace_the_version_that_devices_run(cloud, tmp_path, 
         assert deployment.schedules.run(task).outcome == "nothing_new"
         assert find_live(cloud.federation.models, task).version == 2
         assert "returns the API to version 1" in deployment.models.rollback(task).still_served
-        with pytest.raises(UsageError, match="paused, because version 2 was rolled back"):
-            deployment.schedules.run(task)
+        (paused,) = deployment.schedules.list(task).schedules
+        assert paused.schedule.explain_pause().startswith("paused, because version 2 was rolled back")
         with pytest.raises(UsageError, match="one attempt is estimated at"):
             deployment.schedules.set(task, every="7d", monthly_dollars=1e-6, rounds=2)
         row = deployment.schedules.set(task, every="7d", monthly_dollars=1, rounds=2).schedule

@@ -453,7 +453,7 @@ def of_the_api(statement: Statement) -> bool:
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_ATTENTION in statement.text)
     # Only a device with counted updates has runs to name (tests/e2e/test_task_life.py).
     is_used &= not (function_of(statement) == "ListFleet" and row_keys.DYNAMO_RUN_INDEX in statement.text)
-    # Only stages on devices that have reported look for shared counts (tests/e2e/test_models.py).
+    # Only stages on devices that have reported look for shared counts.
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_SOURCES in statement.text)
     # Only two finished evaluations give a comparison to store (tests/e2e/test_fleet_loop.py).
     is_used &= not ("PlanRun" in statement.role and statement.actions == ("s3:PutObject",))
