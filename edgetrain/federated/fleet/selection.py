@@ -89,7 +89,12 @@ def select(rollout: Rollout, percent: int, candidates: Candidates) -> Selection 
     # With all ids, the limit lies right after the wanted number of places. With a sample, it only has to have a device
     # on each side. Within these bounds it is the percentage, which is the right share of later devices, too.
     missing = max(wanted - (len(candidates.ids) - len(places)), 0)
-    fewest, most = (missing, missing) if is_whole else (0 if listed else 1, len(places) - 1)
+    if is_whole:
+        fewest = missing
+        most = missing
+    else:
+        fewest = 0 if listed else 1
+        most = len(places) - 1
     if places:
         limit = max(min(limit, places[most]), places[fewest - 1] + 1 if fewest else 0)
     return Selection(devices=tuple(listed), below=limit if is_falling else max(limit, before.below))
