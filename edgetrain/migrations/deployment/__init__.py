@@ -1,0 +1,1 @@
+"""Bring the buckets and the table of a deployment to today's format."""

@@ -1,0 +1,1 @@
+"""Bring a folder to today's format when it is opened."""
