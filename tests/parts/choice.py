@@ -15,9 +15,11 @@ from tests.parts.quick import is_of_privacy_or_access
 #: Recorded seconds for the affected tests. After a wide change, most of the time goes to the turn instead.
 BUDGET = 1200
 WIDE_BUDGET = 600
-#: The other files have a chance of one in so many.
+#: The other files have a chance of one in so many, or a smaller one if they would exceed `TOTAL_BUDGET`.
 TURNS = 16
 WIDE_TURNS = 3
+#: Recorded seconds for new tests, affected ones and the turn together. A slow machine with two cores needs 50 minutes.
+TOTAL_BUDGET = 2600
 #: A change is wide if more than this share of all test files is within so many steps of it.
 WIDE_SHARE = 0.4
 WIDE_STEPS = 3
@@ -105,10 +107,16 @@ def choose_files(offers: Sequence[Offer[Files]], reach: Reach, seed: str, budget
     basket: Basket[Files] = Basket()
     basket.add(new)
     over_budget = basket.fill(affected, budget)
-    turns = WIDE_TURNS if reach.why_wide else TURNS
     waiting = [*over_budget, *others]
+    turns = _count_turns(waiting, TOTAL_BUDGET - basket.seconds) if reach.why_wide else TURNS
     in_turn = take_turn(waiting, turns, random)
     return Choice(new, _subtract(affected, over_budget), in_turn, _subtract(waiting, in_turn), turns)
+
+
+def _count_turns(waiting: Sequence[Offer[Files]], seconds_left: float) -> int:
+    """Return into how many turns the tests are divided after a wide change, so that one fits into the time left."""
+    seconds = sum(offer.seconds for offer in waiting)
+    return next((turns for turns in range(WIDE_TURNS, TURNS) if seconds / turns <= seconds_left), TURNS)
 
 
 def _rank_files(files: Collection[str], distances: Mapping[str, int]) -> tuple[int, bool]:

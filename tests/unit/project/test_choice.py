@@ -2,6 +2,7 @@
 
 from collections import Counter
 from random import Random
+from statistics import fmean
 
 import pytest
 
@@ -9,7 +10,7 @@ from tests.helpers.project import ROOT, tracked_files
 from tests.parts.__main__ import main
 from tests.parts.budget import Basket, Offer, take_turn
 from tests.parts.changes import Change
-from tests.parts.choice import Reach, choose_files, measure_reach
+from tests.parts.choice import TOTAL_BUDGET, Reach, choose_files, measure_reach
 from tests.parts.costs import Cost, Costs, read_costs
 from tests.parts.dependencies import Dependencies
 from tests.parts.offers import list_offers
@@ -60,6 +61,12 @@ def test_among_equally_near_tests_privacy_comes_first_and_the_seed_orders_the_ot
 def test_a_new_test_runs_beyond_the_budget():
     choice = choose_files(offer_files(new=900, edited=1), Reach({"new": 0, "edited": 0}, {"new"}), "seed", budget=5)
     assert (name_files(choice.new), choice.affected) == (["new"], [])
+
+
+@pytest.mark.parametrize(("new", "others", "turns"), [(0, 60, 3), (0, 100, 4), (1600, 100, 10), (5000, 100, 16)])
+def test_the_turn_of_a_wide_change_shrinks_to_the_time_that_is_left(new, others, turns):
+    offers = offer_files(new=new, **{f"other{number}": 100 for number in range(others)})
+    assert choose_files(offers, Reach({"new": 0}, {"new"}, "a contract"), "seed").turns == turns
 
 
 def test_a_file_without_a_record_costs_as_much_as_its_neighbours(monkeypatch):
@@ -122,10 +129,10 @@ def test_every_file_of_the_product_affects_tests(dependencies):
     assert [file for file in sample if not dependencies.measure_distances([file])] == []
 
 
-def test_after_an_unknown_change_every_file_has_a_chance_of_one_in_three(dependencies, offers):
+def test_after_an_unknown_change_every_file_has_a_chance_within_the_total_budget(dependencies, offers):
     reach = measure_reach(None, dependencies, all_files())
-    choices = [choose_files(offers, reach, str(seed)) for seed in range(30)]
-    assert {choice.turns for choice in choices} == {3}
+    choices = [choose_files(offers, reach, str(seed)) for seed in range(90)]
+    assert fmean(sum(offer.seconds for offer in choice.chosen) for choice in choices) <= TOTAL_BUDGET
     assert {file for choice in choices for file in name_files(choice.chosen)} == set(name_files(offers))
 
 
