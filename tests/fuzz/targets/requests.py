@@ -1,6 +1,7 @@
 """Requests to the endpoint's container, and to each route of the API that has a body."""
 
 import base64
+import copy
 import io
 import json
 import logging
@@ -26,7 +27,7 @@ from tests.fuzz.targets.images import make_image
 from tests.fuzz.targets.settings import make_schema
 from tests.fuzz.targets.sounds import make_sound
 from tests.helpers.api.all_routes import WITH_BODY, open_routes, status_of
-from tests.helpers.api.every_route import event_of
+from tests.helpers.api.every_route import event_of, find_valid_body
 from tests.helpers.large_requests import CELLS, VERSIONS
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import PredictorPool
@@ -118,7 +119,7 @@ def ask_with_headers(headers: bytes) -> None:
 def make_api_request(random: Random) -> bytes:
     """Return the key of a route on the first line, and then a body for it."""
     key = random.choice(WITH_BODY)
-    document = json.loads(event_of(key)["body"])
+    document = copy.deepcopy(find_valid_body(key))
     kind = next(route.body for route in ROUTES.values() if route.key == key)
     kind = random.choice(getattr(kind, "__args__", [kind]))
     if hasattr(kind, "model_json_schema") and random.random() < 0.7:

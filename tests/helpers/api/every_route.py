@@ -66,3 +66,9 @@ def event_of(key: str, body: bytes | None = None, **changed: Any) -> dict[str, A
         event["requestContext"]["authorizer"]["jwt"]["claims"]["scope"] = "edgetrain/admin"
     sent = {} if body is None else {"body": base64.b64encode(body).decode(), "isBase64Encoded": True}
     return event | {"routeKey": key} | sent | changed
+
+
+def find_valid_body(key: str) -> Any:
+    """Return the body of a route's golden event, or else, where the body is optional, the route's example."""
+    sent = event_of(key).get("body")
+    return json.loads(sent) if sent else OPERATIONS[key]["requestBody"]["content"]["application/json"]["example"]

@@ -11,7 +11,7 @@ import pytest
 
 from edgetrain.deployment.handlers.route_entry import Route, serve_route
 from tests.helpers.api.all_routes import WITH_BODY, open_routes, places, status_of
-from tests.helpers.api.every_route import BODIES, OPERATIONS, VALUES, event_of
+from tests.helpers.api.every_route import BODIES, OPERATIONS, VALUES, event_of, find_valid_body
 from tests.helpers.fakes.api import FakeContext
 
 #: The same for query parameters, as they occur in a URL.
@@ -44,8 +44,7 @@ def test_a_malformed_or_oversized_body_is_refused(routes: dict[str, Route], key:
 
 @pytest.mark.parametrize("key", WITH_BODY)
 def test_a_value_of_another_type_is_the_callers_mistake(routes: dict[str, Route], key: str) -> None:
-    sent = event_of(key).get("body")
-    right = json.loads(sent) if sent else OPERATIONS[key]["requestBody"]["content"]["application/json"]["example"]
+    right = find_valid_body(key)
     for (*above, last), value in product(places(right), VALUES):
         body = copy.deepcopy(right)
         reduce(getitem, above, body)[last] = value
