@@ -66,6 +66,7 @@ from edgetrain.contracts.feedback import Decision as Decision
 from edgetrain.contracts.feedback import Feedback as Feedback
 from edgetrain.contracts.feedback import FeedbackStatus as FeedbackStatus
 from edgetrain.contracts.feedback import ObjectRow as ObjectRow
+from edgetrain.contracts.lineage import Lineage as Lineage
 from edgetrain.contracts.measuring import Measuring as Measuring
 from edgetrain.contracts.metrics import METRICS as METRICS
 from edgetrain.contracts.metrics import SHORT_METRICS as SHORT_METRICS

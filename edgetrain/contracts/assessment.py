@@ -1,31 +1,25 @@
 """The *assessment*: how a classifier or a regression answers its test examples (docs/runs.md#how-good-a-model-is).
 
 It has the results by class, by number and by client, next to those of a constant answer, and the model's verdict is
-worded from it. A published version keeps a shortened copy in the *lineage* of its manifest, a free dictionary of facts
-about its origin. `quality.py` has the same for detectors.
+worded from it. A published version keeps a shortened copy in the *lineage* of its manifest, which says how it was
+made. `quality.py` has the same for detectors.
 
 The *constant answer* is a baseline that ignores the input: always the same class, or the mean of the true values. A
 *number* is one output of a regression, and a *head* one output of a model with several. *Folds* divide the clients into
 groups, each of which is tested by a model that was trained without it.
 
-Earlier releases refuse unknown fields, so `optional` and `exclude_if` leave a field out of the JSON while it has its
-default. `SINGLE_EXAMPLES` marks a field that reveals single examples, which `drop_examples` resets.
+`SINGLE_EXAMPLES` marks a field that reveals single examples, which `drop_examples` resets.
 """
 
-from collections.abc import Mapping
-from typing import Annotated, Any, Final, Literal, Self
+from typing import Annotated, Final, Literal, Self
 
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
-from edgetrain.contracts.heads import HEAD_RESULTS
 from edgetrain.contracts.omissions import Omissions
-from edgetrain.contracts.probabilities import PROBABILITIES, THRESHOLDS, Miscalibration, Trade
+from edgetrain.contracts.probabilities import Miscalibration, Trade
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 
-#: The key in a manifest's lineage that holds an `Assessment`. It is not a field of the manifest itself, because devices
-#: of earlier releases would refuse a manifest with an unknown field.
-ASSESSMENT: Final = "assessment"
 #: Who holds the test examples.
 TestedBy = Literal["cloud", "devices", "sites", "files"]
 TimelineUnit = Literal["milliseconds", "seconds", "minutes", "hours", "days"]
@@ -282,23 +276,6 @@ class Assessment(AnswerResults):
     def with_client_results(self, by_client: ClientResults | None) -> Self:
         """Return a copy with these results by client, unless it has some."""
         return self.model_copy(update={"by_client": self.by_client or by_client})
-
-    def to_lineage(self) -> dict[str, Any]:
-        """Return the entries that store this assessment in a version's lineage.
-
-        The thresholds are not among them, because versions without an assessment also have those.
-        """
-        fields = self.shortened().model_dump(mode="json", exclude_defaults=True, exclude={"thresholds"})
-        # Earlier releases refuse unknown fields of an assessment, so the newer ones get entries of their own.
-        later = {name: fields.pop(name) for name in ("trades", "miscalibration") if name in fields}
-        further = {PROBABILITIES: later, HEAD_RESULTS: fields.pop("heads", None)}
-        return {ASSESSMENT: fields} | {name: entry for name, entry in further.items() if entry}
-
-    @classmethod
-    def from_lineage(cls, lineage: Mapping[str, Any]) -> Self:
-        """Return the assessment in a lineage that has one."""
-        later = {**lineage.get(PROBABILITIES, {}), "thresholds": lineage.get(THRESHOLDS, {})}
-        return cls.model_validate(lineage[ASSESSMENT] | later | {"heads": lineage.get(HEAD_RESULTS, {})})
 
     def shortened(self) -> Self:
         """See `AnswerResults`."""

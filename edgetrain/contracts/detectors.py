@@ -5,9 +5,6 @@ functions that the docstrings name as `detection...` are in `edgetrain.models.de
 
 A *host* is any of these three. An *SSD* (single-shot detector) predicts a box and class logits for each of many fixed
 default boxes, its *anchors*, which are laid out in the cells of one or more grids, the *feature maps*.
-
-A version's *manifest* lists its files, and its *lineage* is the manifest's dictionary of facts about how the version
-was made. A *trainer* is a task's own training code, in place of a program that Edgetrain has compiled.
 """
 
 from typing import Annotated, Final, Literal
@@ -17,13 +14,6 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, optional
 
-#: The key in a manifest's lineage that holds the least memory, in MB, of a device that may run the version.
-#: It is not a field of the manifest, because devices of earlier releases refuse fields that they do not know.
-DEVICE_MEMORY: Final = "device_memory_mb"
-#: The key in a manifest's lineage that holds the score below which a detection is doubtful, for the same reason.
-DOUBT_SCORE: Final = "doubt_score"
-#: The key in a manifest's lineage that holds the score threshold of a trainer's detector, which has no `detector.json`.
-TRAINER_MIN_SCORE: Final = "min_score"
 #: The task of the pretrained detectors.
 PRETRAINED_TASK: Final = "objects"
 #: The task under whose name `edgetrain setup` serves DETR, a pretrained detector for the classes of the data set COCO.

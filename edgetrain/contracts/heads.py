@@ -12,9 +12,6 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Contract
 
-#: The key of the heads' results in a version's lineage, which is the dict in its manifest that says how it was made.
-#: They must stay outside its entry for the assessment, because earlier releases refuse unknown fields there.
-HEAD_RESULTS: Final = "heads"
 #: The first metric of a model with heads: the weighted sum of their losses.
 TOTAL_LOSS: Final = "total_loss"
 

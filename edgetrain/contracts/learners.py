@@ -15,9 +15,6 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
-#: The key under which a version's lineage (its record of origin) has the `LearnerSpec` of a `Linear` layer. The
-#: published `task.json` has no learner, so that devices with earlier releases can run the model as an ordinary network.
-SOLVED_LAYER: Final = "solved_layer"
 #: For `Trees`, some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear
 #: model from which the trees start. So a run does not count them as rounds without improvement.
 LAST_ROUND_WITHOUT_TREE: Final = 8

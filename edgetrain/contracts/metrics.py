@@ -5,7 +5,7 @@ The known metrics are in `METRICS`. A task's own metric declares its nature by t
 One of a task's metrics is its *score*, which decides whether a model is better than another (`choose_score`). It must
 be one that a constant answer cannot make perfect: recall, for example, is 100 % for a model that always says yes.
 
-A version's *lineage* is the dictionary in its manifest that records how it was made. A *trainer* is a task's own
+A version's *lineage* is the part of its manifest that records how it was made. A *trainer* is a task's own
 training code, which reports its own metrics. A *share* is a fraction that is shown in percent.
 """
 
@@ -94,19 +94,11 @@ MSE: Final = "mean_squared_error"
 RMSE: Final = "root_mean_squared_error"
 #: The names of the share of examples that get the right class.
 ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
-#: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if that is known.
-METRICS_DEVIATION: Final = "metrics_deviation"
-#: The entry of the lineage of a trainer's version that names its metrics that are means over clients
-#: (`RunRecord.client_means`).
-CLIENT_MEANS: Final = "client_means"
 #: The description of each field `client_means` in the JSON documents.
 ABOUT_MEANS: Final = (
     "Those of a trainer's `metrics` that are means of the clients' own values. "
     "For an F1 score or an AUC, such a mean differs from the value for all test examples together."
 )
-#: The entry of a version's lineage that is set if its metrics are of half the test set,
-#: because the other half chose its round.
-TEST_PART: Final = "test_part"
 #: The name of the AP50 that a detector would get by answering every image with each class's median box.
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.

@@ -1,18 +1,15 @@
 """What a private run publishes about its model besides metrics (docs/adr/0025-private-runs.md#scores-and-calibration).
 
 All of it follows from one *score histogram* of the test examples (`models/runtime/metrics/score_histograms.py`). A
-version keeps it in the *lineage* of its manifest, a free dictionary of facts about its origin.
+version keeps it in the *lineage* of its manifest, which says how it was made.
 """
 
-from collections.abc import Mapping
-from typing import Any, Final, Literal, Self
+from typing import Any, Literal
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from edgetrain.contracts.base import Contract, Identifier, optional
-
-#: The entry of a version's lineage that has its `PrivateResults`.
-PRIVATE_RESULTS: Final = "private_results"
+from edgetrain.migrations.records.manifests import read_private_results
 
 
 class ProbabilityGroup(Contract):
@@ -42,15 +39,12 @@ class PrivateResults(Contract):
     calibration: Calibration | None = None
     max_error: float | None = optional("The score leaves out larger errors, which the noise hides.")
     by_clients: bool = Field(default=False, description="True if each client has the weight of one example.")
-    earlier_sites: tuple[Identifier, ...] = Field(
-        default=(), description="Sites whose release sends no score histogram, so that there is no sum of them."
+    lacks_histogram: bool = Field(default=False, description="True if a site sends none, so that they have no sum.")
+    sites_without_histogram: tuple[Identifier, ...] = Field(
+        default=(), description="Those sites. A version's lineage leaves them out."
     )
 
-    def to_lineage(self) -> dict[str, Any]:
-        """Return the entry that stores these results in a version's lineage."""
-        return {PRIVATE_RESULTS: self.model_dump(mode="json", exclude_defaults=True)}
-
+    @model_validator(mode="before")
     @classmethod
-    def from_lineage(cls, lineage: Mapping[str, Any]) -> Self | None:
-        """Return the results in a lineage, if it has any."""
-        return cls.model_validate(lineage[PRIVATE_RESULTS]) if PRIVATE_RESULTS in lineage else None
+    def _read(cls, stored: Any) -> Any:
+        return read_private_results(stored)

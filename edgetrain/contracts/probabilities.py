@@ -2,8 +2,7 @@
 
 A classifier answers the class with the largest probability / threshold, so a lower threshold finds more of a rare
 class, at the price of false alarms. A `Trade` tabulates that for one class, and a `Miscalibration` records
-probabilities that are clearly off. Most constants name entries of a version's *lineage*, the free dictionary in its
-manifest.
+probabilities that are clearly off.
 """
 
 import math
@@ -14,21 +13,6 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
 
-#: The entry of a version's lineage with its thresholds by class (`name_thresholds`).
-THRESHOLDS: Final = "thresholds"
-#: The entry that a version has only if an operator has chosen its thresholds: those that the task had then.
-TASK_THRESHOLDS: Final = "task_thresholds"
-#: A version can be a copy of another with new thresholds. `WEIGHTS_OF` is the entry that names the other version, and
-#: `MEASURED_IN` the one that names the run which has measured the new thresholds.
-WEIGHTS_OF: Final = "weights_of"
-MEASURED_IN: Final = "measured_in"
-#: The entry with the round from which the version's run has measured with these thresholds, if it began with others.
-THRESHOLDS_SINCE: Final = "thresholds_since"
-#: The entry with the data set whose test set has given the metrics, if that is not the one that was trained on.
-TEST_DATASET: Final = "test_dataset_id"
-#: The entry with the `trades` and the `miscalibration` of a version's assessment, which is the record of its test
-#: results. They must stay out of the assessment's own entry, because earlier releases refuse unknown fields there.
-PROBABILITIES: Final = "probabilities"
 #: A class is rare with fewer than this share of the commonest class's examples.
 RARE: Final = 0.25
 #: The most thresholds in a lineage, which every device downloads.

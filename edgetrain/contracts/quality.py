@@ -6,23 +6,21 @@
 The JSON schemas promise these names, and `pictures` for images.
 """
 
-from typing import Any, Final, Literal, Self
+from typing import Annotated, Literal, Self
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field
 
 from edgetrain.contracts.assessment import ByClient, Caveats, ClientResults, IsWeighted, TestedBy
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.migrations.records.manifests import read_unmeasured
 
-#: The key in a manifest's lineage that holds a detector's `Quality`.
-#: It is not a field of the manifest, because devices of earlier releases refuse fields that they do not know.
-QUALITY: Final = "quality"
 #: Where a score threshold comes from: these images, the base version, the default (`nothing`),
 #: or the evaluated `version` itself.
 ChosenOn = Literal["validation", "test", "base", "nothing", "version"]
 #: Why a model was not measured on its training images.
-Unmeasured = Literal["remote", "private", "earlier"]
+Unmeasured = Literal["remote", "private"]
 
 
 class BoxCounts(Contract):
@@ -89,9 +87,9 @@ class Quality(Contract):
     tested_by: TestedBy = "cloud"
     source_kind: str | None = optional("What the test's sources are, such as `values of patient_id`.")
     training: Findings | None = optional("The results on a sample of the training images, as they are.")
-    unmeasured: Unmeasured | None = optional(
-        "Why there is no `training`: the images are on devices or at sites, the run is private, "
-        "or an earlier release has trained it."
+    unmeasured: Annotated[Unmeasured | None, BeforeValidator(read_unmeasured)] = optional(
+        "Why there is no `training`: the images are on devices or at sites, or the run is private. "
+        "Missing if that is unknown."
     )
     caveats: Caveats = ()
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")
@@ -115,20 +113,17 @@ class Quality(Contract):
         test = self.test.model_copy(update={"by_client": self.by_client or by_client})
         return self.model_copy(update={"test": test})
 
-    def to_lineage(self) -> dict[str, Any]:
-        """Return the entry of a version's lineage.
-
-        It leaves out the classes, of which there may be too many for a manifest.
-        """
-        classes = {"test": {"classes"}, "training": {"classes"}}
-        # `drop_examples` resets the fields that are marked as describing single examples.
-        return {QUALITY: drop_examples(self).model_dump(mode="json", exclude=classes)}
+    def shortened(self) -> Self:
+        """Return the copy for a version's lineage: without the classes, which may be many, and single examples."""
+        test = self.test.model_copy(update={"classes": {}})
+        training = self.training and self.training.model_copy(update={"classes": {}})
+        return drop_examples(self.model_copy(update={"test": test, "training": training}))
 
 
 class SeenPicture(Contract):
     """An image with its true and its detected objects, as rows [class, score, xmin, ymin, xmax, ymax].
 
-    True objects have the score 1. Earlier releases did not count the `missed` objects and the `wrong` boxes.
+    True objects have the score 1. The `missed` objects and the `wrong` boxes are missing if they were not counted.
     """
 
     row: int = Field(ge=0)

@@ -12,7 +12,7 @@ from edgetrain.contracts.quality import Findings, Quality, SeenPicture
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 
 #: The results of a model of any kind. Both classes have `tested_by`, `caveats`, `classes`, `by_client`,
-#: and the methods `list_tested_classes`, `with_client_results` and `to_lineage`.
+#: and the methods `list_tested_classes`, `with_client_results` and `shortened`.
 ModelResults = Quality | Assessment
 #: Either of them, for a function that returns the same class as it gets.
 ResultsT = TypeVar("ResultsT", bound=ModelResults)

@@ -4,7 +4,7 @@ EvaluateModel measures the model on the imported test set, and writes `evaluated
 devices measure it on their own test examples when they get it for the next round, or in the *final evaluation* after
 the last round. Their results come later, so they have their own record, `reported.json` (`ReportedRound`).
 
-A version's *lineage* is the dictionary in its manifest that says how it was made. A run with `keep` set to `best`
+A version's *lineage* is the part of its manifest that says how it was made. A run with `keep` set to `best`
 publishes the round with the best score on validation examples. With `patience`, it also stops after that many rounds
 without a better score or a lower loss. A run without `keep` goes back to an earlier round after a `Decline`.
 
@@ -16,7 +16,7 @@ fields that they do not know.
 """
 
 from collections.abc import Mapping
-from typing import Any, Final, NamedTuple, Self
+from typing import Final, NamedTuple, Self
 
 from pydantic import Field
 
@@ -25,19 +25,12 @@ from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.pauses import Pause
 from edgetrain.contracts.private_results import PrivateResults
-from edgetrain.contracts.probabilities import THRESHOLDS_SINCE, WEIGHTS_OF
 from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunctions
 from edgetrain.contracts.tasks import Thresholds
 
 #: The most clients, and the most reasons, that a remark lists.
 MAX_LISTED: Final = 5
-#: Two keys of a version's lineage. The first holds the name of the metric by which the best round was chosen, and the
-#: second the run's `patience`, if that has stopped the run.
-CHOSEN_BY: Final = "chosen_by"
-STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
-#: The key of a version's lineage with the `Decline` after which its run has gone back.
-DECLINE: Final = "decline"
 
 
 class ClientEvaluation(Contract):
@@ -130,15 +123,10 @@ def locate_results(published_round: int, thresholds_since: int | None) -> int:
     return max(published_round, thresholds_since or 0)
 
 
-def locate_version_results(lineage: Mapping[str, Any], rounds: int) -> int:
-    """Return `locate_results` for a version of a run with this many rounds, or 0 if the run has not measured it."""
-    return 0 if WEIGHTS_OF in lineage else locate_results(lineage.get("round", rounds), lineage.get(THRESHOLDS_SINCE))
-
-
 class RoundChoice(NamedTuple):
     """The `round` that a run has published after `rounds` rounds, because it was the best by `metric`.
 
-    Versions of earlier releases do not name the metric.
+    The metric is None if the version does not name it.
     """
 
     round: int
@@ -155,25 +143,6 @@ class RoundChoice(NamedTuple):
     def after(cls, decline: Decline, rounds: int) -> Self:
         """Return the choice of a run that has gone back after `rounds` rounds."""
         return cls(decline.round, rounds, decline.metric, decline=decline)
-
-    @classmethod
-    def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
-        """Read the choice from the lineage of a version, whose run has finished `rounds` rounds.
-
-        Returns None if the run has simply published its last round.
-        """
-        if DECLINE in lineage:
-            return cls.after(Decline.model_validate(lineage[DECLINE]), rounds)
-        if lineage.get("keep") != "best":
-            return None
-        return cls(lineage["round"], rounds, lineage.get(CHOSEN_BY), lineage.get(STOPPED_BY_PATIENCE))
-
-    def to_lineage(self) -> dict[str, Any]:
-        """Return the entries that record this choice in a version's lineage. The caller adds `round`."""
-        if self.decline is not None:
-            return {DECLINE: self.decline.model_dump(mode="json", exclude={"min_score", "doubt_score"})}
-        stop = {} if self.patience is None else {STOPPED_BY_PATIENCE: self.patience}
-        return {"keep": "best", CHOSEN_BY: self.metric, **stop}
 
 
 class EvaluatedRound(Contract):

@@ -1,26 +1,24 @@
 """The records of a published version: its manifest, who may download it, and whether it is live.
 
-A manifest's `lineage` is a free dictionary of facts about the version's origin, such as its run. New facts go there,
-because devices of earlier releases refuse a manifest with a field that they do not know.
+A stored manifest is hashed and signed. A parsed one may give other bytes, so no hash or signature is taken of those.
 
-A *trainer* is a task's own training code. A *simulation* is a run on the user's machine, whose result can be imported
-as a version.
+A *trainer* is a task's own training code.
 """
 
-from typing import Any, Final, Literal
+from typing import Any, Final
 
-from pydantic import Field
+from pydantic import Field, ValidationInfo, ValidatorFunctionWrapHandler, field_validator, model_validator
 
 from edgetrain import keys
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
-from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
-from edgetrain.contracts.metrics import CLIENT_MEANS
+from edgetrain.contracts.lineage import Lineage
+from edgetrain.migrations.records.manifests import read_manifest
 
-#: The entries in the lineage of an imported simulation: its id, and the epsilons that it has stated.
-SIMULATION: Final = "simulation"
-SIMULATED_PRIVACY: Final = "simulated_privacy"
-#: This entry of such a lineage says that the deployment has the hashes of the examples of its `dataset_id`.
-HAS_EXAMPLE_HASHES: Final = "has_example_hashes"
+#: It rises only if a device would run a version wrongly without understanding the change.
+MANIFEST_FORMAT: Final = 1
+#: A device passes this as pydantic's validation context. Its cloud may be newer, so it skips what it does not know of a
+#: lineage. All other programs refuse that, because they would lose it in a version that they derive.
+ON_DEVICE: Final = {"reader": "device"}
 
 
 class GoldenTest(Contract):
@@ -40,38 +38,39 @@ class GoldenTest(Contract):
 class Manifest(Contract):
     """A published version: its files, its metrics and its origin."""
 
-    format: Literal[1] = 1
+    format: int = Field(default=MANIFEST_FORMAT, ge=1)
     task: Identifier
     version: int = Field(ge=1)
     created_at: str
     files: tuple[FileEntry, ...]
     metrics: dict[str, float]
-    lineage: dict[str, Any]
-    #: The self-test for devices.
-    #: Only pretrained detectors have one, and those that earlier releases have trained centrally.
+    lineage: Lineage
+    #: A detector's self-test for devices, if it has a test image. All pretrained ones do.
     golden: GoldenTest | None = None
+
+    @model_validator(mode="before")
+    @classmethod
+    def _read(cls, stored: Any) -> Any:
+        return read_manifest(stored)
+
+    @field_validator("format")
+    @classmethod
+    def _refuse_newer(cls, number: int) -> int:
+        if number > MANIFEST_FORMAT:
+            raise ValueError(
+                f"a newer Edgetrain has written format {number}, and this one reads {MANIFEST_FORMAT}: upgrade it"
+            )
+        return number
+
+    @field_validator("lineage", mode="wrap")
+    @classmethod
+    def _skip_unknown(cls, value: Any, validate: ValidatorFunctionWrapHandler, info: ValidationInfo) -> Any:
+        return Lineage.model_validate(value, extra="ignore") if info.context == ON_DEVICE else validate(value)
 
     @property
     def has_trainer(self) -> bool:
         """Return whether the version was trained by a task's own code."""
         return any(file.name == keys.TRAINER_FILE for file in self.files)
-
-    @property
-    def trainer_min_score(self) -> float | None:
-        """Return the score threshold, if the version is a trainer's detector."""
-        # Such a detector has no `detector.json`, in which others have the score from which a detection counts.
-        score = self.lineage.get(TRAINER_MIN_SCORE)
-        return score if isinstance(score, float) else None
-
-    @property
-    def client_means(self) -> tuple[str, ...]:
-        """Return the metrics that are means of the clients' values.
-
-        If an earlier manifest lists none, all of a trainer's are.
-        """
-        # These metrics are averages of what each client has computed, and not measurements on all examples together.
-        # Manifests of earlier releases lack the entry.
-        return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
 
 
 class VersionAccess(Contract):

@@ -49,6 +49,8 @@ def choose_thresholds(
     `edgetrain models show` lists what each threshold finds. The new ones are measured on the imported test set,
     unless that would cost privacy.
     """
+    from edgetrain.contracts import Lineage
+
     document = deployment.models.choose_thresholds(
         task,
         thresholds,
@@ -62,11 +64,11 @@ def choose_thresholds(
         console.emit(document)
         return
     # The *verdict* says how good the new version is. Its *trades* are tables of the finds and false alarms that other
-    # thresholds would give. The *lineage* is the version's record of its origin.
+    # thresholds would give.
     note_verdict(document.verdict)
     note_trades(document.verdict)
+    weights_of = Lineage.model_validate(document.lineage).weights_of
     console.result(
-        f"{document.task} version {document.version} has the weights of version {document.lineage['weights_of']} "
-        "with the new thresholds"
+        f"{document.task} version {document.version} has the weights of version {weights_of} with the new thresholds"
     )
     console.note(f"Next: `edgetrain models promote {task} --version {document.version}`, or roll it out.")

@@ -22,6 +22,7 @@ from edgetrain.common.text.printable import printable
 from edgetrain.errors import DataInvalid, UsageError
 
 if TYPE_CHECKING:
+    from edgetrain.contracts import Lineage
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
 
@@ -50,7 +51,7 @@ def list_(
     as_json: bool,
 ) -> None:
     """List published versions by task, newest first."""
-    from edgetrain.contracts.metrics import METRICS_DEVIATION
+    from edgetrain.contracts import Lineage
     from edgetrain.sdk.models.documents import ModelsDocument
 
     versions = tuple(deployment.models.list(task))
@@ -63,27 +64,28 @@ def list_(
             "or register the pretrained detector with `edgetrain models import-pretrained`."
         )
         return
+    lineages = (Lineage.model_validate(version.lineage) for version in versions)
     rows = [
         (
             version.task,
             version.version,
             version.created_at,
-            scores.listed(version.metrics, version.lineage.get(METRICS_DEVIATION), version.client_means),
-            _name_origin(version),
+            scores.listed(version.metrics, lineage.metrics_deviation, version.client_means),
+            _name_origin(lineage),
             _describe_state(version),
         )
-        for version in versions
+        for version, lineage in zip(versions, lineages, strict=True)
     ]
     console.table(("task", "version", "published", "scores", "from", ""), rows, right=("version",))
 
 
-def _name_origin(version: "ModelVersion") -> str | None:
+def _name_origin(lineage: "Lineage") -> str | None:
     """Return where a version came from, for the column `from`: another version, a simulation, a run or a source."""
-    if "weights_of" in version.lineage:
-        return f"version {version.lineage['weights_of']}, with other thresholds"
-    if "simulation" in version.lineage:
-        return f"simulation {version.lineage['simulation']}"
-    return version.lineage.get("run_id") or version.lineage.get("source")
+    if lineage.weights_of is not None:
+        return f"version {lineage.weights_of}, with other thresholds"
+    if lineage.simulation is not None:
+        return f"simulation {lineage.simulation}"
+    return lineage.run_id or lineage.source
 
 
 def _describe_state(version: "ModelVersion") -> str:
@@ -117,8 +119,7 @@ def show(
     as_json: bool,
 ) -> None:
     """Show a version: its metrics, its origin, its files, and how it does in use."""
-    from edgetrain.contracts.learners import SOLVED_LAYER
-    from edgetrain.contracts.metrics import CLIENT_MEANS, heading_of
+    from edgetrain.contracts.metrics import heading_of
     from edgetrain.federated.fleet.drift_words import BLIND_SPOT
 
     document = deployment.models.show(task, version)
@@ -136,17 +137,7 @@ def show(
     for name, score in document.metrics.items():
         facts.append((heading_of(name, document.client_means), scores.decimal(score)))
     # These entries of the lineage get no row of their own. The privacy and the verdict are printed below the table.
-    unlisted = (
-        "privacy",
-        "example_uses",
-        "quality",
-        "assessment",
-        "probabilities",
-        "private_results",
-        "heads",
-        CLIENT_MEANS,
-        SOLVED_LAYER,
-    )
+    unlisted = ("privacy", "example_uses", "quality", "assessment", "private_results", "client_means", "solved_layer")
     for name, value in document.lineage.items():
         if name not in unlisted:
             facts.append((name, _lineage_value(name, value)))

@@ -14,7 +14,6 @@ from edgetrain.common.array_types import Float64
 from edgetrain.common.decisions import divide_by_thresholds
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts import Manifest
-from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.inputs.encoders import Inputs
 from edgetrain.models.detection.detections import Detection
@@ -37,8 +36,7 @@ class Doubts:
     @classmethod
     def read(cls, manifest: Manifest) -> Self:
         """Read a version's doubt score."""
-        score = manifest.lineage.get(DOUBT_SCORE)
-        return cls(score if isinstance(score, int | float) else None)
+        return cls(manifest.lineage.doubt_score)
 
     def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
         """Return the answers with their `counts`, the histograms for monitoring, and the first image's doubtful boxes.

@@ -20,7 +20,7 @@ from pydantic import ValidationError
 from edgetrain import keys, limits
 from edgetrain.common.p256 import PublicKey, is_signed
 from edgetrain.contracts import Contract, DeviceModel, FileEntry, Manifest, RolloutOrder, Signed
-from edgetrain.contracts.detectors import DEVICE_MEMORY
+from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import ReleaseRefused, RolloutOutdated
 from edgetrain.models.inference.versions import explain_unusable, list_needed_files
 
@@ -117,8 +117,8 @@ def select_device_files(manifest: Manifest) -> tuple[FileEntry, ...]:
 def _check_memory(manifest: Manifest, memory: int) -> None:
     """Raise `ReleaseRefused` if the version needs more than `memory` bytes."""
     # The memory that the version needs, in MiB. A version that names none is accepted.
-    needed = manifest.lineage.get(DEVICE_MEMORY)
-    if isinstance(needed, int) and needed * limits.MIB > memory:
+    needed = manifest.lineage.device_memory_mb
+    if needed is not None and needed * limits.MIB > memory:
         raise ReleaseRefused(
             f"it is too large for this device: it needs {needed:,} MB of memory, and the device has "
             f"{memory // limits.MIB:,} MB; send images to the API instead (`edgetrain detect`)"
@@ -144,6 +144,6 @@ def _read[Document: Contract](signed: Signed, kind: type[Document], publisher: P
     if not is_signed(publisher, signature, body):
         raise ReleaseRefused(f"{what} is not signed by this device's publisher")
     try:
-        return kind.model_validate_json(body)
+        return kind.model_validate_json(body, context=ON_DEVICE)
     except ValidationError as error:
         raise ReleaseRefused(f"{what} cannot be read: {error.errors()[0]['msg']}") from error

@@ -20,6 +20,7 @@ from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.state import State
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.templates import replace_weights
@@ -49,7 +50,7 @@ class OwnModel:
             SelfTestFailed: the model or the delegate cannot be loaded, or the model's answers are wrong.
         """
         try:
-            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
+            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes(), context=ON_DEVICE)
         except (OSError, ValidationError) as error:
             raise UsageError(
                 f"--model {folder} has no {keys.MANIFEST_FILE} of a version: "

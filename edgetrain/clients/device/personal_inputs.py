@@ -20,7 +20,6 @@ from edgetrain.clients.device.trained_examples import parse_time
 from edgetrain.clients.shared.kept_sides import KeptSides
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import FileEntry, Manifest, TaskSpec
-from edgetrain.contracts.learners import SOLVED_LAYER, LearnerSpec
 from edgetrain.contracts.personal_choice import find_personal_obstacle
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.runtime.own_data import as_array
@@ -53,12 +52,12 @@ def find_obstacle(predictor: Predictor) -> str | None:
 def restore_learner(spec: TaskSpec, manifest: Manifest) -> TaskSpec:
     """Return a version's task with the learner that solves its last layer, which its `task.json` leaves out.
 
-    A *learner* computes a layer from sums over the examples, without gradient steps. The published file omits it so
-    that earlier releases can run the model, and the lineage has it instead. Other tasks are returned unchanged.
+    A *learner* computes a layer from sums over the examples, without gradient steps. The model is run as an
+    ordinary network, so only the lineage has it. Other tasks are returned unchanged.
     """
-    if SOLVED_LAYER not in manifest.lineage:
+    if manifest.lineage.solved_layer is None:
         return spec
-    return spec.model_copy(update={"learner": LearnerSpec.model_validate(manifest.lineage[SOLVED_LAYER])})
+    return spec.model_copy(update={"learner": manifest.lineage.solved_layer})
 
 
 def list_training_files(spec: TaskSpec, manifest: Manifest) -> dict[str, FileEntry | None]:

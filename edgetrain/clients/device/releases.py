@@ -24,6 +24,7 @@ from edgetrain.clients.device.files import Download, download_file
 from edgetrain.clients.device.offers import Offer, select_device_files
 from edgetrain.common.pieces import sha256_of_file
 from edgetrain.contracts import Manifest, TaskFile
+from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import ReleaseRefused
 from edgetrain.models.inference.versions import is_detector
 
@@ -44,7 +45,7 @@ class Releases:
         """Return the release's manifest; None if one of its files is missing or damaged. See also `lacks_reference`."""
         folder = self.path(release)
         try:
-            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
+            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes(), context=ON_DEVICE)
             # Earlier devices, which ran only detectors, did not download the self-test.
             is_earlier = is_detector(manifest) and not (folder / keys.SELF_TEST_FILE).exists()
             entries = [

@@ -27,7 +27,7 @@ class Version(Document):
     files: tuple[VersionFile, ...]
     metrics: dict[str, float]
     client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
-    # How the version was made, as its manifest records it.
+    # How the version was made, as the JSON of its manifest's `Lineage`.
     lineage: dict[str, Any]
     privacy: tuple[PrivacyCondition, ...] = Field(
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."

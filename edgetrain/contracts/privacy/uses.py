@@ -14,7 +14,7 @@ folder charges them. The epsilon here protects whole clients.
   can contribute.
 - *Imported* clients have their data in the operator's bucket, and each round draws a random sample of them.
 - A *generated* task is one that Edgetrain has written from the data, with the means and deviations of their columns.
-- A version's *lineage* is the dictionary in its manifest that says how it was made.
+- A version's *lineage* is the part of its manifest that says how it was made.
 - A field with `optional` or `exclude_if` is left out of the JSON while it has its default.
 """
 

@@ -3,9 +3,8 @@
 These sentences name the model's *audience*, those who can query it or read its weights, and the epsilon that limits
 what they learn. Promotions, roll-outs and the API's list of versions show them to the operator.
 
-A version's `Manifest` lists its files, and its `lineage` is a dictionary that says how it was made. That has `sites`,
-with commas between their names, if sites have trained it. A private run adds `example_epsilon` if it protects single
-examples, or `epsilon` if it protects whole clients. A *condition* is one of the things that an epsilon has to cover,
+A version's `Manifest` lists its files, and its `lineage` says how it was made.
+A *condition* is one of the things that an epsilon has to cover,
 such as the metrics. A *machine user* is a script's account, whose *scopes* say which routes it may call.
 
 This module does not import NumPy.
@@ -22,7 +21,7 @@ def describe_api_audience(manifest: Manifest, *, names_sites: bool = True) -> st
     Returns None for any other version. Pass `names_sites=False` for a reader who may not learn the sites' names.
     """
     # A detector is either trained by a user's own code, which records a minimum score, or has a detector's file.
-    is_detector = manifest.trainer_min_score is not None or any(
+    is_detector = manifest.lineage.min_score is not None or any(
         file.name == keys.DETECTOR_FILE for file in manifest.files
     )
     scopes = "predict, detect" if is_detector else "predict"
@@ -42,7 +41,7 @@ def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool
     lineage = manifest.lineage
     # Only the version of a private run has conditions.
     conditions = list_version_conditions(manifest)
-    sites = str(lineage.get("sites", "")).replace(",", ", ")
+    sites = ", ".join(lineage.sites)
     if not sites and not conditions:
         return None
     if not sites:
@@ -51,17 +50,12 @@ def _describe_disclosure(manifest: Manifest, audience: str, *, names_sites: bool
         origin = f"was trained at the sites {sites}"
     else:
         origin = "was trained at sites"
-    if "example_epsilon" in lineage:
-        bound = (
-            f"It has {describe_example_epsilon(lineage['example_epsilon'], lineage['example_delta'])}, "
-            "however often it is queried."
-        )
-    elif "epsilon" in lineage:
+    if lineage.for_examples is not None:
+        bound = f"It has {describe_example_epsilon(*lineage.for_examples)}, however often it is queried."
+    elif lineage.for_clients is not None:
+        epsilon, delta = lineage.for_clients
         unit = "site" if sites else "client"
-        bound = (
-            f"It has epsilon {lineage['epsilon']:.3g} per {unit} at delta {lineage['delta']:g}, "
-            "however often it is queried."
-        )
+        bound = f"It has epsilon {epsilon:.3g} per {unit} at delta {delta:g}, however often it is queried."
     else:
         bound = "It has no epsilon, so its answers may reveal something about the training data."
     doubts = [condition.why for condition in conditions if condition.state != "holds"]

@@ -2,8 +2,7 @@
 
 An epsilon is true only if nothing else about the clients' data gets out. So each private version and run comes with
 *conditions*, one each for the task's values, the metrics, the base version and the published counts. A condition holds,
-is broken, or is unknown, and has a sentence for the user. Versions from earlier releases recorded less, so theirs are
-derived from their data.
+is broken, or is unknown, and has a sentence for the user.
 
 The commands, the API and the reports show these sentences with an epsilon. There are two kinds of epsilon:
 
@@ -30,15 +29,13 @@ from edgetrain.contracts import (
     RunOrigins,
     RunRecord,
 )
-from edgetrain.contracts.metrics import METRICS_DEVIATION
-from edgetrain.federated.privacy.example_origins import read_example_uses
 from edgetrain.federated.privacy.origins import (
     MAY_DEFINE_A_TASK,
     drop_unmeasured_metrics,
     has_clients_classes,
     has_public_test,
-    read_version_privacy,
 )
+from edgetrain.migrations.records.epsilons import DataFacts, derive_conditions
 
 #: For an epsilon per client: the sentence for each origin of the metrics. None means that they are left out.
 METRICS: Final = {
@@ -141,46 +138,24 @@ def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]
     )
 
 
-def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
-    """Return the conditions of an epsilon that an earlier release has recorded without its origins.
-
-    `index` describes the run's data. Without it, the conditions of the task and of the metrics stay unknown.
-    """
-    task = PrivacyCondition(
-        name="task", state="unknown", why="Its classes, means and variances may come from the clients' data."
+def _derive_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
+    """Return the conditions of an epsilon whose origins are not recorded, as far as its data show them."""
+    facts = index and DataFacts(
+        has_clients_classes(index), index.source.get("kind") in MAY_DEFINE_A_TASK, has_public_test(index)
     )
-    metrics = PrivacyCondition(name="metrics", state="unknown", why="Its test set may belong to the clients.")
-    if index is not None:
-        if has_clients_classes(index):
-            task = PrivacyCondition(name="task", state="broken", why="Its classes were found in the clients' data.")
-        # Only from these kinds of data could those releases take a task's classes or columns.
-        elif index.source.get("kind") not in MAY_DEFINE_A_TASK:
-            task = PrivacyCondition(name="task", state="holds", why=TASK["public"])
-        if has_public_test(index):
-            metrics = PrivacyCondition(name="metrics", state="holds", why=METRICS["public"])
-        else:
-            why = "Its metrics and normalisation statistics come from the clients' examples, without noise."
-            metrics = PrivacyCondition(name="metrics", state="broken", why=why)
-    base = PrivacyCondition(name="base", state="holds", why="It has no base version.")
-    if base_version is not None:
-        base = PrivacyCondition(name="base", state="broken", why=f"Epsilon leaves out base version {base_version}.")
-    why = (
-        "The size of each cohort and the data set's id were published, so epsilon is too small, "
-        "often by a factor of three to four."
-    )
-    return task, metrics, base, PrivacyCondition(name="counts", state="broken", why=why)
+    derived = derive_conditions(facts, base_version, public_task=TASK["public"], public_test=METRICS["public"])
+    return tuple(map(PrivacyCondition.model_validate, derived))
 
 
 def list_version_conditions(manifest: Manifest, index: DataIndex | None = None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a version's epsilon; none if its run was not private."""
-    if (uses := read_example_uses(manifest)) is not None:
-        return _list_example_conditions(
-            uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=manifest.has_trainer
-        )
-    if (privacy := read_version_privacy(manifest)) is not None:
-        return _list_client_conditions(privacy.origins)
-    # A private version of an earlier release has an epsilon in its lineage, but no origins.
-    return _list_legacy_conditions(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()
+    lineage = manifest.lineage
+    if lineage.example_uses is not None:
+        has_noise = lineage.metrics_deviation is not None
+        return _list_example_conditions(lineage.example_uses, has_noise=has_noise, is_declared=manifest.has_trainer)
+    if lineage.privacy is not None:
+        return _list_client_conditions(lineage.privacy.origins)
+    return () if lineage.epsilon is None else _derive_conditions(index, lineage.base_version)
 
 
 def list_run_conditions(
@@ -195,7 +170,7 @@ def list_run_conditions(
         has_noise = bool(run.site_needs and run.site_needs.noisy)
         return _list_example_conditions(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)
     if run.origins is None:
-        return _list_legacy_conditions(index, run.input.base_version)
+        return _derive_conditions(index, run.input.base_version)
     # A run may have planned a metric with noise, and then had too few clients for it. Its charge to the privacy budget,
     # `share`, shows that.
     return _list_client_conditions(run.origins if model is None else drop_unmeasured_metrics(run.origins, model.share))

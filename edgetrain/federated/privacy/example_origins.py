@@ -8,14 +8,11 @@ the task's column statistics, their means and deviations. A model also inherits 
 that its run started from. It is *unprotected*, and has no epsilon, if it depends on the data in an unaccounted way.
 
 The server stores `collect_earlier_uses` in a new run's record as `example_uses`. StartRun calls
-`check_example_epsilon`, and PublishModel calls `add_example_lineage`. A version's *lineage* is the dictionary in its
+`check_example_epsilon`, and PublishModel calls `add_example_lineage`. A version's *lineage* is the part of its
 manifest that says how it was made, and is where later runs find its uses.
 
 This module does not import NumPy.
 """
-
-from collections.abc import Mapping
-from typing import Any, Final
 
 from edgetrain.contracts import (
     MAX_EXAMPLE_NOISE,
@@ -25,16 +22,14 @@ from edgetrain.contracts import (
     ExamplePrivacy,
     ExampleUse,
     ExampleUses,
+    Lineage,
     Manifest,
     ProgramPointer,
     RunRecord,
 )
 from edgetrain.errors import PrivacyBudgetSpent
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
-from edgetrain.federated.privacy.origins import CLIENT_DATA_ENTRIES, determine_task_origin
-
-#: The entry of a version's lineage that has its `ExampleUses`.
-EXAMPLE_USES: Final = "example_uses"
+from edgetrain.federated.privacy.origins import determine_task_origin
 
 
 def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
@@ -65,16 +60,6 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
     # no effect on epsilon.
     once = ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1)
     return earlier.including(ExampleUse(id=share.release, privacy=once, steps=1))
-
-
-def read_example_uses(manifest: Manifest) -> ExampleUses | None:
-    """Return what a version's epsilon per example is composed of; None if its run had no `example_privacy`.
-
-    These are the DP-SGD steps of its run and of the versions that it descends from, and any noisy column statistics of
-    their task.
-    """
-    entry = manifest.lineage.get(EXAMPLE_USES)
-    return None if entry is None else ExampleUses.model_validate(entry)
 
 
 def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
@@ -123,7 +108,7 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
         )
 
 
-def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
+def add_example_lineage(lineage: Lineage, run: RunRecord, rounds: int) -> Lineage:
     """Return a copy of the lineage for the version that a run publishes after `rounds` rounds.
 
     With `example_privacy`, the copy gets the uses and, unless it is unprotected, their epsilon. It loses the data set's
@@ -132,14 +117,11 @@ def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int)
     settings = run.input.example_privacy
     earlier = run.example_uses
     if settings is None or earlier is None:
-        return dict(lineage)
+        return lineage
     uses = earlier.including(make_example_use(run.run_id, run.client, rounds))
     epsilon = compute_example_epsilon(uses, settings.delta)
-    return {
-        **{name: value for name, value in lineage.items() if name not in CLIENT_DATA_ENTRIES},
-        **({} if epsilon is None else {"example_epsilon": epsilon, "example_delta": settings.delta}),
-        EXAMPLE_USES: uses.model_dump(mode="json"),
-    }
+    guarantee = {} if epsilon is None else {"example_epsilon": epsilon, "example_delta": settings.delta}
+    return lineage.model_copy(update={"dataset_id": None, "example_uses": uses, **guarantee})
 
 
 def _inherit_uses(base: Manifest | None) -> ExampleUses:
@@ -148,7 +130,7 @@ def _inherit_uses(base: Manifest | None) -> ExampleUses:
     There are none without a base or with a pretrained one.
     A base trained without `example_privacy` marks the result as unprotected.
     """
-    if base is None or base.lineage.get("architecture") == "pretrained":
+    if base is None or base.lineage.architecture == "pretrained":
         return ExampleUses()
     why = f"it descends from version {base.version}, which was trained without example_privacy"
-    return read_example_uses(base) or ExampleUses(unprotected=why)
+    return base.lineage.example_uses or ExampleUses(unprotected=why)

@@ -8,8 +8,7 @@ from typing import Final, Literal
 
 from edgetrain.contracts import DataIndex, Manifest
 from edgetrain.errors import InvalidRunInput
-from edgetrain.federated.privacy.example_origins import EXAMPLE_USES
-from edgetrain.federated.privacy.origins import PRIVACY, has_public_test
+from edgetrain.federated.privacy.origins import has_public_test
 
 UNCOVERED: Final = "no epsilon would cover a measurement on the clients' examples"
 #: What a measurement uses: the imported test set, the test sets of sites that all add noise, or any other of the
@@ -19,13 +18,12 @@ Examples = Literal["imported", "noisy", "clients"]
 
 def explain_uncovered(version: Manifest, examples: Examples, index: DataIndex) -> str | None:
     """Return why the version's epsilon would not cover a measurement; None if it would, or if it is not private."""
-    protects_clients = not version.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
-    if not protects_clients and EXAMPLE_USES not in version.lineage:
+    if not version.lineage.is_private:
         return None
     if examples == "imported" and has_public_test(index):
         return None
     # An epsilon per example is about the training examples, and the imported test set has none of them.
-    if not protects_clients and examples != "clients":
+    if not version.lineage.protects_clients and examples != "clients":
         return None
     return f"version {version.version} is private, and {UNCOVERED}"
 

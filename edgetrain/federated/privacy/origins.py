@@ -10,13 +10,14 @@ To be *charged* is to count against the privacy budget of the task's data. One c
 collection of them. `index` describes a data set, and its `source` records how it was imported.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any, Final, Literal
+from collections.abc import Iterable
+from typing import Final, Literal
 
 from edgetrain import keys, limits
 from edgetrain.contracts import (
     AT_SITES,
     DataIndex,
+    Lineage,
     Manifest,
     ModelPrivacy,
     ProgramPointer,
@@ -29,43 +30,26 @@ from edgetrain.contracts import (
     VersionPrivacy,
     metric_of,
 )
-from edgetrain.contracts.assessment import ASSESSMENT
-from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
-from edgetrain.contracts.heads import HEAD_RESULTS
-from edgetrain.contracts.learners import SOLVED_LAYER
-from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, OVERLAPS, choose_score
-from edgetrain.contracts.private_results import PRIVATE_RESULTS
-from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS, THRESHOLDS_SINCE
-from edgetrain.contracts.quality import QUALITY
+from edgetrain.contracts.metrics import OVERLAPS, choose_score
 from edgetrain.errors import DataInvalid, InvalidRunInput
 from edgetrain.federated.privacy.noisy_scores import find_noisy_score
 
-#: The entry of a version's lineage that has its `VersionPrivacy`.
-PRIVACY: Final = "privacy"
-#: The entries of a lineage that state an epsilon, for clients or for examples.
-EPSILONS: Final = ("epsilon", "cohort_epsilon", "delta", "example_epsilon", "example_delta")
 #: Files of a version, and entries of its lineage, that follow from the task, the run's input and its noisy sums.
 #: A private run publishes nothing else: whoever adds to a version has to give it an origin here.
 PUBLISHED: Final = frozenset(
     {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, keys.MODEL_FILE, keys.DETECTOR_FILE, keys.LICENSE_FILE}
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
-    | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # in a private run, a detector's threshold is the default, and is not measured
-    | {
-        THRESHOLDS,
-        TASK_THRESHOLDS,
-        THRESHOLDS_SINCE,
-    }  # a classifier's thresholds come from the task or from an operator
-    | {SOLVED_LAYER}  # this follows from the task's definition
+    | {"client_means", "min_score"}  # in a private run, a detector's threshold is the default, and is not measured
+    | {"thresholds", "task_thresholds", "thresholds_since"}  # a classifier's come from the task or from an operator
+    | {"solved_layer"}  # this follows from the task's definition
 )
 #: Files, and entries of a lineage, that are measured on the test set,
 #: and that a private run has only if that is public.
-PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})
+PUBLIC_TEST_ENTRIES: Final = frozenset({"quality", "assessment", keys.REFERENCE_FILE})
 #: Entries of a lineage that follow from a score histogram, and so have the origin of the metrics.
-HISTOGRAM_ENTRIES: Final = frozenset({METRICS_DEVIATION, PRIVATE_RESULTS})
-#: Entries of a lineage that come from the clients' data, and that a private run leaves out.
-CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
-#: Kinds of data from which earlier releases could take a task's classes or columns, without recording whether they did.
+HISTOGRAM_ENTRIES: Final = frozenset({"metrics_deviation", "private_results"})
+#: Kinds of data from which a task's classes or columns can be taken.
 MAY_DEFINE_A_TASK: Final = frozenset({"csv", "pictures", "arrays"})
 #: The entry of a data set's source which says that the user named its classes.
 PUBLIC_CLASSES: Final = "public_classes"
@@ -125,9 +109,7 @@ def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
     return origins.model_copy(update={"metrics": None}) if is_left_out else origins
 
 
-def redact_lineage(
-    lineage: Mapping[str, Any], files: Iterable[str], origins: RunOrigins, model: ModelPrivacy
-) -> dict[str, Any]:
+def redact_lineage(lineage: Lineage, files: Iterable[str], origins: RunOrigins, model: ModelPrivacy) -> Lineage:
     """Return the lineage (the manifest's record of how a version was made) that a private run may publish.
 
     The data set's id is removed, because it comes from the clients' data. The model's epsilons are added, if it has
@@ -139,24 +121,12 @@ def redact_lineage(
     published = PUBLISHED | (PUBLIC_TEST_ENTRIES if origins.metrics == "public" else frozenset())
     if origins.metrics is not None:
         published |= HISTOGRAM_ENTRIES
-    if unknown := {*lineage, *files} - published - CLIENT_DATA_ENTRIES:
+    redacted = lineage.model_copy(update={"dataset_id": None})
+    # A dump has only the entries that are set.
+    if unknown := {*redacted.model_dump(), *files} - published:
         raise DataInvalid(f"{min(unknown)} has no known origin, so a private run cannot publish it")
-    return {
-        **{name: value for name, value in lineage.items() if name in published},
-        **({} if model.loss is None else model.loss.model_dump()),
-        PRIVACY: VersionPrivacy(origins=drop_unmeasured_metrics(origins, model.share), share=model.share).model_dump(
-            mode="json"
-        ),
-    }
-
-
-def read_version_privacy(manifest: Manifest) -> VersionPrivacy | None:
-    """Return what a version's epsilon is made of.
-
-    None: its run was not private, or an earlier version of Edgetrain began it.
-    """
-    entry = manifest.lineage.get(PRIVACY)
-    return None if entry is None else VersionPrivacy.model_validate(entry)
+    privacy = VersionPrivacy(origins=drop_unmeasured_metrics(origins, model.share), share=model.share)
+    return redacted.model_copy(update={"privacy": privacy, **dict(model.loss or {})})
 
 
 def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
@@ -173,7 +143,7 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
         )
     if program.origin is None and index.source.get("kind") in MAY_DEFINE_A_TASK:
         raise InvalidRunInput(
-            f"{refused}, because an earlier version did not record whether its classes and columns come from the "
+            f"{refused}, because its program does not record whether its classes and columns come from the "
             "clients' data: start the run with --task FILE, or import the data again"
         )
     # `AT_SITES` stands for data that were never imported, so the remedy cannot be another import.
@@ -262,12 +232,10 @@ def is_from_0_to_1(metric: str) -> bool:
 def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
     """Return the privacy charges that a run inherits from its `base` version, and why it has no epsilon, or None."""
     # An imported pretrained model has never seen the clients' data.
-    if base is None or base.lineage.get("architecture") == "pretrained":
+    if base is None or base.lineage.architecture == "pretrained":
         return Uses(), None
-    privacy = read_version_privacy(base)
-    if privacy is not None:
+    if (privacy := base.lineage.privacy) is not None:
         return privacy.uses, privacy.origins.unprotected
-    # An epsilon without the entry `privacy` is from a run that an earlier release began.
-    if "epsilon" in base.lineage:
+    if base.lineage.epsilon is not None:  # without origins, nothing says what it covers
         return Uses(), f"it descends from version {base.version}, whose epsilon does not cover all that it published"
     return Uses(), f"it descends from version {base.version}, which was trained without privacy"

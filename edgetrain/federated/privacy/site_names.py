@@ -2,7 +2,7 @@
 
 This module does not import NumPy.
 
-A version's *manifest* lists its files, and its *lineage* is the dictionary in the manifest that records how it was
+A version's *manifest* lists its files, and its *lineage* is the part of the manifest that records how it was
 trained. A promotion's *audience* is a sentence on who can query the live version, and may name sites.
 """
 
@@ -14,16 +14,17 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts.earlier_wordings import anonymize_earlier_audience
 from edgetrain.contracts.records import RunPromotion
+from edgetrain.migrations.records.manifests import unpack_sites
 
-#: The entry of a lineage that names the sites, separated by commas, and the one that replaces it.
+#: The entry of a lineage that names the sites, and the one that replaces it.
 SITES = "sites"
 SITE_COUNT = "site_count"
 
 
 def anonymize_lineage(lineage: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a lineage with the number of its sites in place of their names."""
+    """Return a lineage's JSON with the number of its sites in place of their names."""
     others = {name: value for name, value in lineage.items() if name != SITES}
-    return others | ({SITE_COUNT: len(lineage[SITES].split(","))} if SITES in lineage else {})
+    return others | ({SITE_COUNT: len(unpack_sites(lineage[SITES]))} if SITES in lineage else {})
 
 
 def anonymize_manifest(stored: bytes) -> bytes:

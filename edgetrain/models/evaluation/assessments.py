@@ -91,7 +91,7 @@ def _judge_by_r2(
 
 def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: str, *, is_private: bool) -> Verdict:
     """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
-    if metrics and not is_score(found.metric):  # an earlier release has stored the task's first metric
+    if metrics and not is_score(found.metric):  # a constant answer can make it perfect, so it may not decide
         found = found.model_copy(update={"metric": main_metric(metrics)})
     # Each of a model's several outputs is a head, and has its own results.
     if found.heads:

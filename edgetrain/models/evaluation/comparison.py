@@ -16,8 +16,7 @@ from edgetrain.common.text.figures import format_apart, format_metric, name_metr
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING, has_label
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
-from edgetrain.contracts.metrics import METRICS_DEVIATION, TEST_PART, choose_shared_score
-from edgetrain.contracts.probabilities import TEST_DATASET
+from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.chance import estimate_margin, is_hidden_by_noise
@@ -25,9 +24,7 @@ from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
 from edgetrain.models.evaluation.verdicts import (
     append_caveats,
-    is_private,
     read_published_result,
-    read_quality_of,
     verdict_on,
 )
 
@@ -62,18 +59,17 @@ def find_test_data(manifest: Manifest) -> str | None:
 
     Two versions' published metrics are known to be comparable only if they have the same id.
     """
-    quality = read_quality_of(manifest)
-    # `TEST_DATASET` is set if the metrics are from another data set than the one that was trained on. `AT_SITES` stands
-    # in for an id if the operator has no data.
-    dataset = manifest.lineage.get(TEST_DATASET, manifest.lineage.get("dataset_id"))
+    quality = manifest.lineage.results
+    # `AT_SITES` stands in for an id if the operator has no data.
+    dataset = manifest.lineage.test_dataset_id or manifest.lineage.dataset_id
     if quality is None:
         # Without detailed results, nothing records where it was tested, so that is inferred.
-        is_in_cloud = not manifest.has_trainer and not is_private(manifest) and "sites" not in manifest.lineage
+        is_in_cloud = not manifest.has_trainer and not manifest.lineage.is_private and not manifest.lineage.sites
     else:
         is_in_cloud = quality.tested_by == "cloud"
     if not is_in_cloud or not manifest.metrics or dataset in (None, AT_SITES):
         return None
-    return str(dataset)
+    return dataset
 
 
 def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | None = None) -> Comparison:
@@ -93,8 +89,8 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
             interface_change=change,
         )
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
-    # `TEST_PART` is set if only half of the test set was reported, because the other half chose the round.
-    is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
+    # `test_part` is set if only half of the test set was reported, because the other half chose the round.
+    is_same_data &= new.lineage.test_part == old.lineage.test_part
     is_same_data &= _count_tests(new) == _count_tests(old) or None in (_count_tests(new), _count_tests(old))
     caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
     chance = explain_published_chance(new, new.metrics, old.metrics)
@@ -106,13 +102,13 @@ def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | Non
         is_same_data=is_same_data,
         caveats=caveats,
         chance=chance,
-        deviation=math.hypot(*(one.lineage.get(METRICS_DEVIATION) or 0 for one in (new, old))),
+        deviation=math.hypot(*(one.lineage.metrics_deviation or 0 for one in (new, old))),
     ).model_copy(update={"interface_change": change})
 
 
 def _count_tests(manifest: Manifest) -> int | None:
     """Return on how many test examples a version was measured, which are fewer if it has trained on some."""
-    quality = read_quality_of(manifest)
+    quality = manifest.lineage.results
     if isinstance(quality, Quality):
         return quality.test.pictures
     return None if quality is None else quality.examples
@@ -166,7 +162,7 @@ def explain_published_chance(
     metric = choose_shared_score(metrics, other_metrics) or ""
     is_published = math.isclose(metrics.get(metric, math.nan), published.metrics.get(metric, math.nan), rel_tol=1e-6)
     if margin is None and is_published:
-        margin = estimate_margin(read_quality_of(manifest), metrics, other_metrics)
+        margin = estimate_margin(manifest.lineage.results, metrics, other_metrics)
     return explain_chance(manifest.version, metrics, published.intervals if is_published else {}, other_metrics, margin)
 
 
@@ -289,7 +285,7 @@ def warn_about(
             *([] if is_announced else [HAS_CAVEATS]),
             *(caveat for caveat in verdict.caveats if caveat not in " ".join(warnings)),
         ]
-    if (results := read_quality_of(manifest)) is not None:
+    if (results := manifest.lineage.results) is not None:
         warnings += list_omission_advice(results.omissions, manifest.task)
     if comparison is not None and comparison.threshold_change is not None and not comparison.is_worse:
         warnings.append(comparison.threshold_change)  # otherwise the summary has it

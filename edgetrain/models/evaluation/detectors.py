@@ -38,10 +38,10 @@ CHOSEN_ON: Final = {
     "version": "the threshold is the version's own",
 }
 #: Why a detector was not measured on its training images.
-UNMEASURED: Final[Mapping[Unmeasured, str]] = {
+UNMEASURED: Final[Mapping[Unmeasured | None, str]] = {
     "remote": "they stay on devices or at sites",
     "private": "a private run publishes nothing about them",
-    "earlier": "it comes from an earlier release",
+    None: "its training has not recorded such results",
 }
 
 
@@ -52,7 +52,7 @@ def judge_detector(
 
     Args:
         metrics: The version's metrics. Their `ap50` decides if there is no `quality`.
-        quality: Its detailed results. Those of a private run or of an earlier release of Edgetrain may be missing.
+        quality: Its detailed results. They may be missing, such as those of a private run.
         is_federated: Whether a run has trained it, so that the advice names rounds and not epochs.
         is_private: Whether that run was private, which explains a missing `quality`.
     """
@@ -64,7 +64,7 @@ def judge_detector(
         is_poor = metrics["ap50"] < POOR
         result = f"its AP50 is {metrics['ap50']:.3f}"
         summary = f"{_capital(result)}; it has no counts of what its threshold gives."
-        training = _on_training(None, "private" if is_private else "earlier", is_poor=is_poor)
+        training = _on_training(None, "private" if is_private else None, is_poor=is_poor)
     else:
         test = quality.test
         is_poor = min(test.ap50, test.f1) < POOR
@@ -129,7 +129,7 @@ def _result(findings: Findings) -> str:
 def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:
     """Return the sentence about the detector's results on its training images, or about why there are none."""
     if training is None or not training.objects:
-        why = UNMEASURED[unmeasured or "earlier"] if training is None else "those of the sample have no objects"
+        why = UNMEASURED[unmeasured] if training is None else "those of the sample have no objects"
         return f"It was not measured on its training images, because {why}."
     result = f"{training.pictures:,} of them it {_result(training)}."
     if not is_poor:

@@ -1,7 +1,7 @@
 """Decide whether a version's successor keeps the thresholds that an operator has chosen (ADR 53).
 
 A classifier's decision thresholds usually come from its task. If an operator replaces them, the version's lineage (the
-record of its origin) has those in use under `THRESHOLDS`, and the task's under `TASK_THRESHOLDS`. So the second key
+record of its origin) has those in use as `thresholds`, and the task's as `task_thresholds`. So the second one
 marks an operator's choice. A successor keeps that choice while the task's classes and thresholds stay the same.
 
 This module does not import NumPy.
@@ -10,10 +10,10 @@ Thresholds have two forms here. A spec has a sequence with one number for each c
 `name_thresholds`: a dict by class name, scaled to add up to 1, which is empty if the most likely class is predicted.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from edgetrain.contracts import Manifest, TaskSpec
-from edgetrain.contracts.probabilities import TASK_THRESHOLDS, THRESHOLDS, name_thresholds, normalize_thresholds
+from edgetrain.contracts import Lineage, Manifest, TaskSpec
+from edgetrain.contracts.probabilities import name_thresholds, normalize_thresholds
 from edgetrain.contracts.tasks import Thresholds
 
 
@@ -30,9 +30,9 @@ def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest
     That is the `live` version if an operator has chosen its thresholds, and otherwise the training's `base`. If both
     have an operator's thresholds, the newer version shows the later choice.
     """
-    if live is None or TASK_THRESHOLDS not in live.lineage:
+    if live is None or not live.lineage.has_chosen_thresholds:
         return base
-    if base is not None and TASK_THRESHOLDS in base.lineage and base.version > live.version:
+    if base is not None and base.lineage.has_chosen_thresholds and base.version > live.version:
         return base
     return live
 
@@ -48,13 +48,13 @@ def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresh
     task_thresholds = name_thresholds(spec.labels, spec.thresholds)
     # No operator has chosen, so nothing is kept. A note is needed only if the predecessor had the same classes, and
     # thresholds that differ from the task's present ones.
-    if TASK_THRESHOLDS not in base.lineage:
+    if not base.lineage.has_chosen_thresholds:
         if own.labels != spec.labels or name_thresholds(own.labels, own.thresholds) in ({}, task_thresholds):
             return KeptThresholds()
         return _drop_thresholds(base, "thresholds")
     if spec.kind != own.kind or own.labels != spec.labels:
         return _drop_thresholds(base, "classes")
-    if base.lineage[TASK_THRESHOLDS] != task_thresholds:
+    if base.lineage.task_thresholds != task_thresholds:
         return _drop_thresholds(base, "thresholds")
     note = (
         f"The new version keeps the thresholds that an operator has chosen for version {base.version}, "
@@ -78,19 +78,16 @@ def _drop_thresholds(base: Manifest, changed: str) -> KeptThresholds:
 def set_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
     """Return a version's spec with the `thresholds` that replace the task's, if any.
 
-    Thresholds that are all equal choose the most likely class. They are stored as None, so that devices of earlier
-    releases can run the version.
+    Thresholds that are all equal choose the most likely class. They are stored as None, so that the version requires
+    nothing of a device that it does not need.
     """
     if thresholds is None:
         return spec
     return spec.with_thresholds(thresholds if len(set(thresholds)) > 1 else None)
 
 
-def make_threshold_lineage(spec: TaskSpec, thresholds: Thresholds | None) -> dict[str, Any]:
-    """Return the lineage's entries about thresholds, for a version whose `thresholds` may replace those of `spec`."""
-    task_thresholds = name_thresholds(spec.labels, spec.thresholds)
-    in_use = task_thresholds if thresholds is None else name_thresholds(spec.labels, thresholds)
-    entries = {THRESHOLDS: in_use} if in_use else {}
-    if in_use != task_thresholds:
-        entries[TASK_THRESHOLDS] = task_thresholds
-    return entries
+def record_thresholds(lineage: Lineage, spec: TaskSpec, thresholds: Thresholds | None) -> Lineage:
+    """Return a lineage with the `thresholds` that replace those of `spec`, or else with those of `spec`."""
+    of_task = name_thresholds(spec.labels, spec.thresholds)
+    in_use = of_task if thresholds is None else name_thresholds(spec.labels, thresholds)
+    return lineage.model_copy(update={"thresholds": in_use, "task_thresholds": None if in_use == of_task else of_task})

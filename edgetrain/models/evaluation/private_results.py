@@ -52,15 +52,15 @@ def list_private_remarks(results: PrivateResults | None) -> list[str]:
             f"The score leaves out errors above {plain(results.max_error, 2)}, because the noise hides so few. "
             "If the errors have a long tail, it is too low."
         )
-    if results.earlier_sites:
-        cause = describe_earlier_sites(results.earlier_sites)
+    if results.lacks_histogram:
+        cause = describe_missing_histograms(results.sites_without_histogram)
         remarks.append(f"Its probabilities were not checked, and noise allows only an accuracy, because {cause}.")
     return remarks
 
 
-def describe_earlier_sites(sites: Sequence[str]) -> str:
-    """Say that these sites keep the score histograms from having a sum."""
-    return f"the Edgetrain at {listed(sites)} is too old to send a score histogram: upgrade it"
+def describe_missing_histograms(sites: Sequence[str]) -> str:
+    """Say that these sites keep the score histograms from having a sum. Their names may be left out."""
+    return f"the Edgetrain at {listed(sites) if sites else 'a site'} is too old to send a score histogram: upgrade it"
 
 
 def _describe_calibration(calibration: Calibration) -> str:

@@ -38,7 +38,6 @@ def describe_stop(choice: RoundChoice) -> str | None:
     """
     if choice.patience is None:
         return None
-    # Versions of earlier releases have not recorded the metric.
     score = name_metric(choice.metric or "score")
     return f"its {score} on the validation examples had not improved for {counted(choice.patience, 'round')}"
 

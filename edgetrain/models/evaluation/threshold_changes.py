@@ -7,7 +7,7 @@ are found. They end with the command that keeps the earlier thresholds.
 `add_threshold_change` is called for a comparison that a user is shown, and `list_promotion_remarks` for the automatic
 decision after a run or a training (`server/comparison/`).
 
-A version's *lineage* is the free dictionary in its manifest. Its entry `THRESHOLDS` has the thresholds by class, the
+A version's *lineage* says how it was made. Its entry `thresholds` has the thresholds by class, the
 lowest first, and at most `MAX_NAMED_THRESHOLDS` of them. It has the entry `TASK_THRESHOLDS` only if an operator has
 chosen them. An `InterfaceChange` describes how the inputs or classes of two versions differ.
 """
@@ -21,11 +21,11 @@ from edgetrain import keys
 from edgetrain.common.text.figures import format_apart, name_metric
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.assessment import Assessment, ClassCounts
-from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS, TASK_THRESHOLDS, THRESHOLDS
+from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.models.evaluation.assessments import describe_alarms, describe_finds
 from edgetrain.models.evaluation.probabilities import MAX_NAMED_CLASSES, format_threshold
-from edgetrain.models.evaluation.verdicts import find_rare_class, read_quality_of
+from edgetrain.models.evaluation.verdicts import find_rare_class
 
 #: Thresholds by class, as a lineage has them. Empty if the most likely class is predicted.
 Named = Mapping[str, float]
@@ -39,7 +39,7 @@ def add_threshold_change(comparison: Comparison, new: Manifest, old: Manifest) -
     A version with the same weights and other thresholds only trades misses for false alarms. It is therefore not called
     worse, and its summary describes that trade.
     """
-    change = describe_threshold_change(new.lineage.get(THRESHOLDS, {}), new.version, old, comparison.interface_change)
+    change = describe_threshold_change(new.lineage.thresholds, new.version, old, comparison.interface_change)
     if change is None:
         return comparison
     if _have_same_weights(new, old):
@@ -59,7 +59,7 @@ def list_promotion_remarks(
         return ()
     if (change := describe_threshold_change(thresholds, version, live, interface_change)) is not None:
         return (change,)
-    return ("Both have the thresholds that an operator has chosen.",) if TASK_THRESHOLDS in live.lineage else ()
+    return ("Both have the thresholds that an operator has chosen.",) if live.lineage.has_chosen_thresholds else ()
 
 
 def describe_threshold_change(
@@ -69,7 +69,7 @@ def describe_threshold_change(
 
     The result is None if they are the same. `version` is None for a model that is about to be published.
     """
-    earlier: Named = old.lineage.get(THRESHOLDS, {})
+    earlier: Named = old.lineage.thresholds
     if earlier.keys() == thresholds.keys() and not _list_changed(earlier, thresholds):
         return None
     other_classes = interface_change is not None and (
@@ -146,8 +146,8 @@ def _have_same_weights(new: Manifest, old: Manifest) -> bool:
 def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str:
     """Describe what the `new` version finds, compared with the `old` one, which has the same weights."""
     sentences = [f"Version {new.version} has the weights of version {old.version}, with other thresholds."]
-    new_results = read_quality_of(new)
-    old_results = read_quality_of(old)
+    new_results = new.lineage.results
+    old_results = old.lineage.results
     # An `Assessment` has a version's test results with counts by class.
     if isinstance(new_results, Assessment) and isinstance(old_results, Assessment):
         # The classes of both versions whose counts have changed. They are sorted so that the rarest comes first.

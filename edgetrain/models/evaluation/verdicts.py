@@ -13,16 +13,13 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, ScoredModel
-from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
+from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
-from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
+from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.private_results import PrivateResults
-from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
-from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
-from edgetrain.contracts.round_metrics import DECLINE, RoundChoice
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
 from edgetrain.models.evaluation.declines import Measured, find_decline
 from edgetrain.models.evaluation.detectors import judge_detector
@@ -147,21 +144,13 @@ def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict |
     )
 
 
-def read_quality_of(manifest: Manifest) -> ModelResults | None:
-    """Return the results that a version's lineage has."""
-    lineage = manifest.lineage
-    if ASSESSMENT in lineage:
-        return Assessment.from_lineage(lineage)
-    return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
-
-
 def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> PublishedResult:
     """Return the published result with which a later evaluation of a version is compared.
 
     `is_imported` is whether that evaluation uses the imported test set. Other examples may come from new clients, so
     they are compared with the version's result for new clients, if it has one.
     """
-    results = read_quality_of(manifest)
+    results = manifest.lineage.results
     if isinstance(results, Assessment) and (new_clients := results.new_clients) is not None and not is_imported:
         name = name_first_metric(new_clients)
         if name in new_clients.scores:
@@ -171,7 +160,7 @@ def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> Pu
                 is_from_folds=True,
             )
     intervals = results.intervals if isinstance(results, Assessment) else {}
-    return PublishedResult(metrics=manifest.metrics, intervals=intervals, is_private=is_private(manifest))
+    return PublishedResult(metrics=manifest.metrics, intervals=intervals, is_private=manifest.lineage.is_private)
 
 
 def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdict | None:
@@ -182,26 +171,24 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
     lineage = manifest.lineage
     verdict = verdict_of(
         manifest.metrics,
-        quality or read_quality_of(manifest),
-        is_federated=lineage.get("architecture") in ("federated", "simulated"),
-        is_private=is_private(manifest) or SIMULATED_PRIVACY in lineage,
-        has_declined=DECLINE in lineage,
-        deviation=lineage.get(METRICS_DEVIATION),
-        private_results=PrivateResults.from_lineage(lineage),
-        learner=lineage.get("learner"),
+        quality or lineage.results,
+        is_federated=lineage.architecture in ("federated", "simulated"),
+        is_private=lineage.is_private or lineage.simulated_privacy is not None,
+        has_declined=lineage.decline is not None,
+        deviation=lineage.metrics_deviation,
+        private_results=lineage.private_results,
+        learner=lineage.learner,
         task=manifest.task,
-        thresholds=lineage.get(THRESHOLDS),
+        thresholds=lineage.thresholds,
     )
-    # `WEIGHTS_OF` marks a version that only has other thresholds than an earlier one, and `SIMULATION` an imported
-    # simulation. `MEASURED_IN` is set if a run has measured the version.
-    if WEIGHTS_OF in lineage and MEASURED_IN not in lineage:
-        verdict = verdict or Verdict(is_poor=False, summary=describe_thresholds(lineage.get(THRESHOLDS, {})))
+    if lineage.weights_of is not None and lineage.measured_in is None:
+        verdict = verdict or Verdict(is_poor=False, summary=describe_thresholds(lineage.thresholds))
         verdict = append_caveats(verdict, [UNMEASURED_THRESHOLDS])
-    if SIMULATION in lineage and MEASURED_IN not in lineage:
+    if lineage.simulation is not None and lineage.measured_in is None:
         verdict = append_caveats(verdict, [SIMULATED])
-    if SIMULATED_PRIVACY in lineage:
+    if lineage.simulated_privacy is not None:
         verdict = append_caveats(verdict, [UNCHARGED])
-    if verdict is None or TASK_THRESHOLDS not in lineage:
+    if verdict is None or not lineage.has_chosen_thresholds:
         return verdict
     return verdict.model_copy(update={"remarks": (*verdict.remarks, CHOSEN_THRESHOLDS)})
 
@@ -217,24 +204,18 @@ def find_rare_class(manifest: Manifest) -> str | None:
 
     With None, the caller has to go by the version's own thresholds.
     """
-    results = read_quality_of(manifest)
+    results = manifest.lineage.results
     if isinstance(results, Assessment) and results.rare_class is not None:
         return results.rare_class
-    return next(iter(manifest.lineage.get(TASK_THRESHOLDS, {})), None)
+    return next(iter(manifest.lineage.task_thresholds or ()), None)
 
 
 def is_tested_on_clients(manifest: Manifest) -> bool:
     """Return whether a version is meant for new clients: its test set had whole clients, or folds of them."""
-    results = read_quality_of(manifest)
+    results = manifest.lineage.results
     if isinstance(results, Assessment):
         return bool(results.clients or results.new_clients)
     return results is not None and bool(results.test.clients)
-
-
-def is_private(manifest: Manifest) -> bool:
-    """Return whether a version was trained with differential privacy, for clients or for examples."""
-    # Any of these entries shows it.
-    return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
 
 
 def add_history(

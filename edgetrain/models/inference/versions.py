@@ -77,7 +77,7 @@ def is_detector(manifest: Manifest) -> bool:
     """Return whether a version finds objects in images."""
     has_detector_files = {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _collect_file_names(manifest)
     # A trainer's version has a score threshold only if it is a detector.
-    return has_detector_files or manifest.trainer_min_score is not None
+    return has_detector_files or manifest.lineage.min_score is not None
 
 
 def list_needed_files(manifest: Manifest) -> list[str]:

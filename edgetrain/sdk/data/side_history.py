@@ -26,7 +26,6 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
-from edgetrain.contracts.versions import SIMULATION
 from edgetrain.datasets.holdout.known_sides import ENTRY, NOTHING_KNOWN, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.notes import Note
@@ -202,7 +201,7 @@ def _list_new_uses(federation: Federation, task: str, seen: Collection[str]) -> 
             version = read_record(federation.models, key, Manifest)
             spec_key = keys.model_file(task, version.version, keys.SPEC_FILE)
             yield _Use(
-                version.created_at, key, version.lineage.get("dataset_id"), spec_key, SIMULATION in version.lineage
+                version.created_at, key, version.lineage.dataset_id, spec_key, version.lineage.simulation is not None
             )
     for key in (keys.run_record(row.run_id) for row in federation.state_table.runs() if row.task == task):
         if key not in seen and (run := find_record(federation.runs, key, RunRecord)) is not None:

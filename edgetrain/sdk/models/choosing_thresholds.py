@@ -16,7 +16,7 @@ from edgetrain.contracts.probabilities import normalize_thresholds
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.models.evaluation.verdicts import find_rare_class, is_private
+from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.evaluating import measure_in_run, require_own_spec
 from edgetrain.sdk.session import Session
@@ -69,7 +69,7 @@ def _explain_unmeasured(session: Session, base: Manifest, spec: TaskSpec) -> str
     """Return why the imported test set cannot measure a version, or None."""
     federation = session.federation
     index = find_index(federation.data, base.task)
-    if is_private(base) and (index is None or not has_public_test(index)):
+    if base.lineage.is_private and (index is None or not has_public_test(index)):
         return f"the epsilon of version {base.version} would not cover results on the clients' examples"
     try:
         # The measuring run would have no privacy. This is the check with which it would be refused.

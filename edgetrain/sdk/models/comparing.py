@@ -20,7 +20,6 @@ from edgetrain.models.evaluation.comparison import (
     find_test_data,
 )
 from edgetrain.models.evaluation.threshold_changes import add_threshold_change
-from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.current_task import find_index, read_program
@@ -48,7 +47,7 @@ def compare_on_same_data(
     has_model = any(entry.name == keys.MODEL_FILE for entry in owner.files)
     # The published metrics have to do if they are comparable already, if the owner was not tested on imported data or
     # has no `model.tflite`, or if it is private: its epsilon would not cover a new measurement.
-    if published.is_same_data or dataset is None or is_private(owner) or not has_model:
+    if published.is_same_data or dataset is None or owner.lineage.is_private or not has_model:
         return published
     try:
         index = read_record(federation.data, keys.dataset_index(new.task, dataset), DataIndex)

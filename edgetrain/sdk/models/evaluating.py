@@ -192,7 +192,7 @@ def evaluate_folder(
             files = read_labelled(program.spec, related, data, trained, is_for_new_clients=is_for_new_clients)
         notes = [*files.notes]
         # The score from which a detection counts. Other kinds of tasks ignore it.
-        min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE
+        min_score = (manifest and manifest.lineage.min_score) or MIN_SCORE
         # With the version's own classes, the program measures itself. Otherwise only its answers are taken, and are
         # matched with the labels by name.
         if match_classes(spec, files.spec).is_same:
@@ -214,7 +214,7 @@ def evaluate_folder(
     quality = add_caveats(quality, trained.describe()).model_copy(update={"tested_by": "files"})
     # The readers also serve imports. Their note that files with a test set's name are trained on does not apply here.
     notes = [note for note in notes if not has_code(note, "trained_on_test_names")]
-    learner = None if manifest is None else manifest.lineage.get("learner")
+    learner = None if manifest is None else manifest.lineage.learner
     evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )

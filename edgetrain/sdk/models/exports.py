@@ -289,7 +289,7 @@ def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporte
         )
 
     delivery = delivery_from(session.federation.models, spec.task)
-    return Exporter(spec, trainer, task, session.reporter.note, delivery, fetch_attached, manifest.trainer_min_score)
+    return Exporter(spec, trainer, task, session.reporter.note, delivery, fetch_attached, manifest.lineage.min_score)
 
 
 def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, typed: str) -> Exporter | None:
@@ -303,7 +303,7 @@ def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, ty
         return None
     task = cache(lambda: _own_task(session, typed, trainer, archive))
     delivery = delivery_from(FolderStore(folder / BUCKET), model.spec.task)
-    min_score = None if model.manifest is None else model.manifest.trainer_min_score
+    min_score = None if model.manifest is None else model.manifest.lineage.min_score
     return Exporter(model.spec, trainer, task, session.reporter.note, delivery, min_score=min_score)
 
 

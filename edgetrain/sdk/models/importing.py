@@ -14,19 +14,17 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from itertools import count
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
-from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts import Lineage, Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
-from edgetrain.contracts.versions import HAS_EXAMPLE_HASHES, SIMULATED_PRIVACY, SIMULATION
+from edgetrain.contracts.lineage import Epsilons
 from edgetrain.errors import DataInvalid, SelfTestFailed, UsageError
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
-from edgetrain.federated.privacy.example_origins import EXAMPLE_USES
-from edgetrain.federated.privacy.origins import EPSILONS, PRIVACY
 from edgetrain.ids import is_id
-from edgetrain.models.evaluation.verdicts import is_private, verdict_on
+from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.data.side_history import SideHistory
 from edgetrain.sdk.data.task_data import make_current
@@ -43,9 +41,6 @@ from edgetrain.server.state.deleted_versions import read_deletion_time
 from edgetrain.server.state.trainer_files import delivery_from, store_files
 from edgetrain.storage.base import find_record, write_record
 from edgetrain.storage.folder import FolderStore
-
-#: The entries of a lineage that name a run of the deployment.
-RUN_ENTRIES: Final = ("run_id", "execution_arn")
 
 
 def import_simulation(session: Session, folder: Path, name: str | None) -> PretrainedDocument:
@@ -77,12 +72,11 @@ def import_simulation(session: Session, folder: Path, name: str | None) -> Pretr
         # The description of the Keras model is copied too if it exists, even if the manifest does not list it.
         names = (*(entry.name for entry in saved.files), keys.ARCHITECTURE_FILE)
         files = {one: body for one in names if (body := model.read(one)) is not None}
-    lineage = _describe_origin(saved)
-    lineage |= _record_examples(session, task, folder, saved)
+    lineage = _record_examples(session, task, folder, _describe_origin(saved.lineage))
     if task != saved.task:
         files[keys.SPEC_FILE] = (spec.model_dump_json(indent=2) + "\n").encode()
-        lineage.pop("program_id", None)  # it is a checksum that includes the name
-    source = f"simulation {lineage[SIMULATION]}"
+        lineage = lineage.model_copy(update={"program_id": None})  # it is a checksum that includes the name
+    source = f"simulation {lineage.simulation}"
     version = _claim_version(session, task, source, files)
     key = keys.model_file(task, version, keys.MANIFEST_FILE)
     # The manifest is written last, so if it exists, an earlier call has stored all files.
@@ -115,14 +109,14 @@ def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
         )
     lineage = manifest.lineage
     # A simulation has no execution, and puts its own id in that place.
-    if "run_id" not in lineage or lineage.get("execution_arn") != lineage["run_id"]:
+    if lineage.run_id is None or lineage.execution_arn != lineage.run_id:
         raise UsageError(
             f"{folder} has a version of a deployment, whose rules of access a copy would lose: "
             "expected the folder of a simulation"
         )
     # Only a converted model, such as one in int8, has this entry.
-    if "format" in lineage:
-        raise UsageError(f"{folder} has the format {lineage['format']}: expected the folder that it was made from")
+    if lineage.format is not None:
+        raise UsageError(f"{folder} has the format {lineage.format}: expected the folder that it was made from")
     _check_weights(model.spec, model.weights, folder)
     # `frozen` is the `model.tflite`, which not every model has. Loading it runs the self-test.
     if model.frozen is not None:
@@ -153,27 +147,26 @@ def _choose_task(name: str) -> str:
     return name
 
 
-def _describe_origin(saved: Manifest) -> dict[str, Any]:
+def _describe_origin(saved: Lineage) -> Lineage:
     """Return the lineage of an imported simulation.
 
     It names no run of the deployment, and claims no privacy, because no budget was charged for it here.
     """
-    # `PRIVACY` and `EXAMPLE_USES` are the entries with the privacy loss of clients and of single examples.
-    dropped = {*RUN_ENTRIES, *EPSILONS, PRIVACY, EXAMPLE_USES}
-    lineage = {name: value for name, value in saved.lineage.items() if name not in dropped}
-    # This entry says how a version was trained, and not which network it has.
-    lineage["architecture"] = "simulated"
-    lineage[SIMULATION] = saved.lineage["run_id"]
-    if is_private(saved):
-        lineage[SIMULATED_PRIVACY] = {name: saved.lineage[name] for name in EPSILONS if name in saved.lineage}
-    return lineage
+    stated = Epsilons(**{name: getattr(saved, name) for name in Epsilons.model_fields})
+    simulated = {
+        "architecture": "simulated",
+        "simulation": saved.run_id,
+        "simulated_privacy": stated if saved.is_private else None,
+    }
+    dropped = dict.fromkeys(("run_id", "execution_arn", "privacy", "example_uses"))
+    return saved.without_epsilons().model_copy(update=simulated | dropped)
 
 
-def _record_examples(session: Session, task: str, folder: Path, saved: Manifest) -> dict[str, Any]:
-    """Store what a simulation has trained on, and enter it in the task's data. Return entries for its lineage."""
+def _record_examples(session: Session, task: str, folder: Path, lineage: Lineage) -> Lineage:
+    """Store what a simulation has trained on, and enter it in the task's data. Return its lineage with that."""
     federation = session.federation
     data = federation.data
-    dataset_id = saved.lineage.get("dataset_id")
+    dataset_id = lineage.dataset_id
     if (hashes := ExampleHashes.find(folder)) is not None:
         hashes.store(data, task)
         dataset_id = hashes.index.dataset_id
@@ -183,7 +176,7 @@ def _record_examples(session: Session, task: str, folder: Path, saved: Manifest)
             f"{name_hashes_file(folder)} does not show what the model has trained on, so on imported data it is "
             "comparable only if they are the simulation's, with its options and seed."
         )
-        return {}
+        return lineage
     # This comes before the version exists, so that nobody can measure it on what it knows.
     if (current := find_index(data, task)) is not None:
         marked = store_marked(
@@ -193,7 +186,7 @@ def _record_examples(session: Session, task: str, folder: Path, saved: Manifest)
             make_current(data, marked)
             for sentence in describe_trained_tests(marked):
                 session.reporter.note(sentence)
-    return {"dataset_id": dataset_id, HAS_EXAMPLE_HASHES: True}
+    return lineage.model_copy(update={"dataset_id": dataset_id, "has_example_hashes": True})
 
 
 def _claim_version(session: Session, task: str, source: str, files: Mapping[str, bytes]) -> int:

@@ -78,9 +78,7 @@ def convert_to_int8(
         )
     entries = describe_local_files(converted)
     if manifest is not None:
-        lineage = {**manifest.lineage, "format": "int8"}
-        if source.client is not None:
-            lineage["client"] = source.client
+        lineage = manifest.lineage.model_copy(update={"format": "int8", "client": source.client})
         # `golden` has the detections that a device expects of the float model in a test image.
         changes = {"files": entries, "metrics": result.metrics, "lineage": lineage, "golden": None}
         manifest = manifest.model_copy(update=changes)

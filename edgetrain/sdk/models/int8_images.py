@@ -25,7 +25,6 @@ from edgetrain.errors import DataFileInvalid, DataNotFound, PictureInvalid, Usag
 from edgetrain.federated import weights
 from edgetrain.federated.headers import read_header
 from edgetrain.inputs.images.decoding import read_rgb, resize
-from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.base import ObjectStore, find_record, open_verified, read_verified
 
@@ -57,12 +56,12 @@ def fetch_imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec)
     """
     name = f"version {manifest.version} of task {manifest.task}"
     lineage = manifest.lineage
-    if is_private(manifest):
+    if manifest.lineage.is_private:
         raise UsageError(
             f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' "
             f"images: {REMEDY}"
         )
-    dataset_id = lineage.get("dataset_id")
+    dataset_id = lineage.dataset_id
     # An index lists the files of an imported data set. The first one that is usable and has the version's classes is
     # taken.
     indices = (

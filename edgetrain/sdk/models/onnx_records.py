@@ -17,7 +17,6 @@ from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.models.evaluation.onnx_checks import read_onnx_check
-from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.models.runtime.stored_examples import decode_examples
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_folders import ClientFolders
@@ -74,7 +73,7 @@ def store_onnx_check(models: ObjectStore, manifest: Manifest, check: OnnxCheck) 
     if earlier and earlier.differs and not check.differs and earlier.export_sha256 == check.export_sha256:
         return
     # The scores have no noise, so a private version keeps only whether the two differ.
-    stored = check.model_copy(update={"scores": None}) if is_private(manifest) else check
+    stored = check.model_copy(update={"scores": None}) if manifest.lineage.is_private else check
     key = keys.onnx_check(manifest.task, manifest.version)
     models.put(key, stored.model_dump_json().encode(), content_type="application/json")
 
@@ -88,7 +87,7 @@ def _read_test_sets(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> It
     index = find_index(data, manifest.task)
     if index is None or not index.test_examples:
         raise DataInvalid("the task has no test set here")
-    if is_private(manifest) and not has_public_test(index):
+    if manifest.lineage.is_private and not has_public_test(index):
         raise DataInvalid("a private run publishes nothing else about its clients' test examples")
     # A trainer with `read` needs data that were imported as the clients' folders, and no other task can use those.
     if spec.reads_own_data != (index.source.get("kind") == ClientFolders.kind) or difference(index, spec) is not None:

@@ -100,7 +100,7 @@ def _make_document(registered: Registered) -> PretrainedDocument:
         version=manifest.version,
         imported=registered.is_new,
         manifest_key=keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE),
-        source=manifest.lineage["source"],
-        licence=manifest.lineage["licence"],
+        source=str(manifest.lineage.source),
+        licence=str(manifest.lineage.licence),
         files=manifest.files,
     )

@@ -85,9 +85,9 @@ def _describe_version(federation: Federation, manifest: Manifest, live: int | No
     """Return a version as the API does for an operator, with its files' keys, and whether it is live or deleted."""
     lineage = manifest.lineage
     index = None
-    # For a private version of an earlier release, the conditions of its epsilon are derived from its data set.
-    if "epsilon" in lineage and "dataset_id" in lineage:
-        index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
+    # If an epsilon's origins are not recorded, its data set shows what it covers.
+    if lineage.epsilon is not None and lineage.dataset_id is not None:
+        index = find_record(federation.data, keys.dataset_index(manifest.task, lineage.dataset_id), DataIndex)
     get = federation.models.get
     whole = add_attached_onnx(manifest, get)
     return ModelVersion(

@@ -25,7 +25,7 @@ from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.names import listed
 from edgetrain.common.whole_files import explain_write_errors, write_files
 from edgetrain.common.whole_folders import FolderUpdate, list_files, update_folder
-from edgetrain.contracts import FileEntry, Manifest, TaskSpec, TrainedModel
+from edgetrain.contracts import FileEntry, Lineage, Manifest, TaskSpec, TrainedModel
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.storage.base import Record, parse_record
 
@@ -130,7 +130,7 @@ def describe_job_output(trained: TrainedModel) -> Manifest:
         created_at=datetime.now(UTC).isoformat(timespec="milliseconds"),
         files=tuple(FileEntry(name=one.name, key="", sha256=one.sha256, size=one.size) for one in files),
         metrics=trained.metrics,
-        lineage={"architecture": "central", **({} if trained.quality is None else trained.quality.to_lineage())},
+        lineage=Lineage(architecture="central").with_results(trained.quality),
     )
 
 

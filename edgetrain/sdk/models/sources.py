@@ -95,7 +95,7 @@ def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
 
     Return None if there is none, or if the version's own files include an architecture or a Keras file.
     """
-    program_id = manifest.lineage.get("program_id")
+    program_id = manifest.lineage.program_id
     if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
         return None
     key = keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE)

@@ -91,8 +91,8 @@ class TrainedExamples:
         known = NOTHING_KNOWN
         indexes = []
         # Examples at sites were never imported, so they have no sides.
-        is_complete = not any(one and "sites" in one.lineage for one in versions)
-        for dataset_id in {None if one is None else one.lineage.get("dataset_id") for one in versions}:
+        is_complete = not any(one and one.lineage.sites for one in versions)
+        for dataset_id in {None if one is None else one.lineage.dataset_id for one in versions}:
             index = None if dataset_id is None else find_dataset(data, task, dataset_id)
             if (
                 index is None

@@ -10,7 +10,6 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, RunInput, RunRecord
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.planning import make_run_checker
 from edgetrain.server.state.current_task import find_base_version
@@ -41,7 +40,7 @@ def check_evaluation(federation: Federation, run_input: Mapping[str, Any]) -> li
     if not wanted.is_evaluation or (wanted.run_id and federation.runs.find(keys.run_record(wanted.run_id))):
         return []
     base = find_base_version(federation.models, resolve_base_version(federation.models, federation.devices, wanted))
-    if base is None or not is_private(base) or not make_run_checker(federation).check(run_input).ends_epsilon:
+    if base is None or not base.lineage.is_private or not make_run_checker(federation).check(run_input).ends_epsilon:
         return []
     return [f"Version {base.version} is measured without noise, and has no epsilon from now on."]
 

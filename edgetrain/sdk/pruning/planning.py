@@ -74,7 +74,7 @@ class TaskPlan:
             self._keep_inputs(work, versions)
         runs = {work.item.id: work.record for work in works if isinstance(work.record, RunRecord)}
         for item in versions:
-            if item.why is not None and (run := runs.get(self._manifests[item.id].lineage.get("run_id", ""))):
+            if item.why is not None and (run := runs.get(self._manifests[item.id].lineage.run_id or "")):
                 self._keep_own_models(item, run)
 
     def is_whole(self, item: Item) -> bool:
@@ -140,10 +140,10 @@ class TaskPlan:
         for item in versions:
             lineage = self._manifests[item.id].lineage
             # A run that the user has named may go even if its version is in use.
-            if item.why is not None and lineage.get("run_id") not in self._named_runs:
-                self._keep("run", lineage.get("run_id"), f"made version {item.id}, which is in use")
+            if item.why is not None and lineage.run_id not in self._named_runs:
+                self._keep("run", lineage.run_id, f"made version {item.id}, which is in use")
             # A pretrained model has this entry, for the package or repository from which it comes.
-            if "source" in lineage:
+            if lineage.source is not None:
                 self._keep("version", item.id, "pretrained")
         self._keep("version", max(numbers, default=None), "the newest")
 
@@ -169,10 +169,8 @@ class TaskPlan:
             self._keep("dataset", work.record.dataset_id, why)
             self._keep("version", work.record.input.base_version, why)
             for version in versions:  # it may still promote its result
-                if (
-                    self._manifests[version.id].lineage.get("training_id" if item.kind == "training" else "run_id")
-                    == item.id
-                ):
+                lineage = self._manifests[version.id].lineage
+                if item.id == (lineage.training_id if item.kind == "training" else lineage.run_id):
                     self._keep("version", version.id, why)
 
     def _list_versions(self) -> Iterator[Item]:

@@ -139,7 +139,7 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         federation.runs.put_once(keys.central_comparison(run_id), b"")
     if ends_epsilon:
         for version in read_manifests(federation.models, record.task, with_deleted=True):
-            if version.lineage.get("run_id") == run_id:
+            if version.lineage.run_id == run_id:
                 record_lapse(
                     federation.models, version, f"a comparison has used the data of run {run_id} without noise"
                 )

@@ -140,11 +140,11 @@ def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSour
     """
     # The lineage names the run and the round that a version comes from. Other versions, such as those of central
     # trainings, lack these entries.
-    if "run_id" not in manifest.lineage:
+    if manifest.lineage.run_id is None or manifest.lineage.round is None:
         raise UsageError(
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"
         )
-    models = own_models(federation, manifest.lineage["run_id"], manifest.lineage["round"])
+    models = own_models(federation, manifest.lineage.run_id, manifest.lineage.round)
 
     def make_weights(model: StagedModel) -> Tensors:
         own = models.weights(client, model.spec, model.weights)

@@ -20,7 +20,6 @@ from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import RunRecord
 from edgetrain.contracts.estimates import PlanDocument
-from edgetrain.contracts.probabilities import TASK_THRESHOLDS
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.reports.planning import Platform, estimate
@@ -100,8 +99,7 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
     # about a promotion after a run on devices, or about the task's defaults.
     may_ask_owners = wanted.promote and wanted.devices
     live = find_live_manifest(federation.models, federation.devices, wanted.task)
-    # A version's lineage has `TASK_THRESHOLDS` only if an operator has chosen its decision thresholds.
-    has_predecessor = wanted.base_version is not None or (live is not None and TASK_THRESHOLDS in live.lineage)
+    has_predecessor = wanted.base_version is not None or (live is not None and live.lineage.has_chosen_thresholds)
     if not has_predecessor and not may_ask_owners and not may_have_notes(federation.models, wanted):
         return ()
     context = StoredContext(federation, federation.outputs.memory, asks_keeper=False)

@@ -24,8 +24,6 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.executions import Status
-from edgetrain.contracts.probabilities import THRESHOLDS_SINCE
-from edgetrain.contracts.round_metrics import RoundChoice, locate_version_results
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -276,9 +274,9 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
     # These are the rounds up to the one whose model was published. A manifest's `lineage` records how the version was
     # made. If it names no round, the version is the last round's model.
-    published = rounds[: manifest.lineage.get("round", len(rounds))]
-    measured = read_quality(federation.runs, row.run_id, locate_version_results(manifest.lineage, len(rounds)))
-    choice = RoundChoice.from_lineage(manifest.lineage, len(rounds))
+    published = rounds[: manifest.lineage.round]
+    measured = read_quality(federation.runs, row.run_id, manifest.lineage.locate_results(len(rounds)))
+    choice = manifest.lineage.find_choice(len(rounds))
     # The verdict judges the model's quality for the user, from its test results and the course of the rounds.
     verdict = add_history(
         verdict_on(manifest, None if measured is None else measured.quality),
@@ -288,7 +286,7 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         choice=choice,
         has_learner=run.learner is not None,
         is_private=run.is_protected,
-        thresholds_since=manifest.lineage.get(THRESHOLDS_SINCE),
+        thresholds_since=manifest.lineage.thresholds_since,
     )
     return ModelDocument(
         task=row.task,

@@ -10,15 +10,14 @@ import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Self
+from typing import Self
 
 from edgetrain import __version__, keys
 from edgetrain.common.pieces import sha256_of_file
-from edgetrain.contracts import TaskSpec, TrainedModel
-from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts import Lineage, TaskSpec, TrainedModel
 from edgetrain.contracts.drift import Reference
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage
+from edgetrain.models.evaluation.kept_thresholds import record_thresholds
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
 from edgetrain.sdk.data.client_data import store_clients
 from edgetrain.sdk.data.task_data import store_split
@@ -68,20 +67,20 @@ class LocalVersion:
             changed[keys.REFERENCE_FILE] = name_reference_columns(reference, spec).model_dump_json().encode()
         manifest = describe_job_output(trained)
         files = (*(one for one in manifest.files if one.name not in changed), *describe_local_files(changed))
-        lineage = manifest.lineage | self._describe_origin(spec, trained)
+        lineage = record_thresholds(self._add_origin(manifest.lineage, trained), spec, None)
         stage_files(folder, changed.items(), manifest.model_copy(update={"files": files, "lineage": lineage}))
         describe_for_other_programs(StagedModel(folder, None, self.note), folder)
         record_files(folder)
         replace(self.hashes, weights=bytes.fromhex(sha256_of_file(folder / keys.WEIGHTS_FILE))).write_beside(folder)
 
-    def _describe_origin(self, spec: TaskSpec, trained: TrainedModel) -> dict[str, Any]:
+    def _add_origin(self, lineage: Lineage, trained: TrainedModel) -> Lineage:
         run_id = f"local-{secrets.token_hex(4)}"
-        return {
+        origin = {
             # As in a simulation, the id also stands for the execution, which shows that no deployment has made it.
             "run_id": run_id,
             "execution_arn": run_id,
             "dataset_id": self.hashes.index.dataset_id,
             "code_version": __version__,
-            **make_threshold_lineage(spec, None),
-            **({} if trained.doubt_score is None else {DOUBT_SCORE: trained.doubt_score}),
+            "doubt_score": trained.doubt_score,
         }
+        return lineage.model_copy(update=origin)

@@ -179,7 +179,7 @@ def _measure_export(
 
     task = run.task
     exporter = Exporter(
-        spec, spec.trainer, lambda: task, reporter.note, run.built.delivery, min_score=manifest.trainer_min_score
+        spec, spec.trainer, lambda: task, reporter.note, run.built.delivery, min_score=manifest.lineage.min_score
     )
     # `export` fills this, and the returned exporter offers it as attached. It stays empty if there is no `model.onnx`.
     files: dict[str, bytes] = {}

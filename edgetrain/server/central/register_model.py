@@ -18,6 +18,7 @@ from edgetrain import keys
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,
+    Lineage,
     Manifest,
     RegisteredModel,
     ScoredModel,
@@ -25,11 +26,10 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
-from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
+from edgetrain.models.evaluation.kept_thresholds import record_thresholds, set_thresholds
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.comparison.decision import add_promotion_command
@@ -64,25 +64,26 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
-        # `golden` is a self-test for devices. Only the jobs of earlier releases have written one.
-        golden = trained.listed.golden
         # Only a detector has this: the score below which a detection counts as doubtful.
         doubt_score = trained.listed.doubt_score
         # The job's own metrics only add to those that ScoreModel has measured on the exported model.
         measured = {name: value for name, value in trained.listed.metrics.items() if name not in scored.metrics}
+    origin = Lineage(
+        architecture="central",
+        training_id=training.training_id,
+        dataset_id=training.dataset_id,
+        execution_arn=training.execution_arn,
+        code_version=training.code_version,
+        base_version=training.input.base_version,
+        doubt_score=doubt_score,
+    )
     manifest = Manifest(
         task=training.task,
         version=version,
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         files=files,
         metrics=scored.metrics | measured,
-        lineage={
-            **_lineage(training),
-            **make_threshold_lineage(spec, scored.thresholds),
-            **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
-            **(scored.quality.to_lineage() if scored.quality else {}),
-        },
-        golden=golden,
+        lineage=record_thresholds(origin, spec, scored.thresholds).with_results(scored.quality),
     )
     if scored.yardstick is not None:
         record_yardstick(stores.models, training.task, version, scored.yardstick)
@@ -138,17 +139,3 @@ def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes)
     key = keys.model_file(task, version, name)
     stores.models.put_once(key, body)
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
-
-
-def _lineage(training: TrainingRecord) -> dict[str, str | int]:
-    """Return the entries of the lineage that say which training, data set and code have made the version."""
-    lineage: dict[str, str | int] = {
-        "architecture": "central",
-        "training_id": training.training_id,
-        "dataset_id": training.dataset_id,
-        "execution_arn": training.execution_arn,
-        "code_version": training.code_version,
-    }
-    if training.input.base_version is not None:
-        lineage["base_version"] = training.input.base_version
-    return lineage

@@ -176,8 +176,6 @@ def _make_quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, y: 
             y,
         ),
         training=training,
-        # This is the reason why results on the training images are missing: an earlier release ran the job.
-        unmeasured="earlier" if training is None else None,
     )
 
 

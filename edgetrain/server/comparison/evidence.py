@@ -4,7 +4,7 @@ A `Yardstick` holds these for one version: its metrics, its *finds* (how many te
 right), and how many clients and examples it has learned from. The *gate*, which decides whether a new version may go
 live, compares it with the yardsticks of earlier ones (`trust.py`).
 
-A manifest's *lineage* is a dictionary that says how the version was made. A `ReportedRound` has the results that sites
+A manifest's *lineage* says how the version was made. A `ReportedRound` has the results that sites
 or devices have reported for a round, or those of an evaluation, which is a run without rounds. A `deviation` is the
 standard deviation of the privacy noise in metrics.
 """
@@ -18,13 +18,11 @@ from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRound, RunRecord, TaskSpec
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
-from edgetrain.contracts.metrics import METRICS_DEVIATION
-from edgetrain.contracts.probabilities import WEIGHTS_OF
 from edgetrain.contracts.results import RunQuality, find_effective
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
 from edgetrain.inputs.declarations import is_forecast
-from edgetrain.models.evaluation.verdicts import is_private, read_quality_of, verdict_on
+from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
 from edgetrain.server.comparison.facts import TrackRecord
 from edgetrain.server.state.state_table import StateTable
@@ -52,7 +50,7 @@ def read_live_terms(stores: EvidenceStores, live: Manifest | None) -> ReleaseTer
     """Return what the successor of a live version has to reach. `live` is None if the task has none."""
     if live is None:
         return ReleaseTerms()
-    if "source" in live.lineage:  # only a pretrained version has it, and its figures are not of this task's data
+    if live.lineage.source is not None:  # the figures of a pretrained version are not of this task's data
         return ReleaseTerms(live_version=live.version)
     # A version that only a person has let go live has no such file, so the yardstick starts anew with it.
     earlier = find_record(stores.models, keys.model_file(live.task, live.version, keys.YARDSTICK_FILE), Yardstick)
@@ -101,14 +99,14 @@ def read_yardstick(stores: EvidenceStores, manifest: Manifest, measured: Reporte
     Missing results are taken from `measured`, a later evaluation, or else from the clients' report on its round.
     """
     run = None
-    if "run_id" in manifest.lineage:
-        run = find_record(stores.runs, keys.run_record(manifest.lineage["run_id"]), RunRecord)
+    if manifest.lineage.run_id is not None:
+        run = find_record(stores.runs, keys.run_record(manifest.lineage.run_id), RunRecord)
     # This is the round whose model was published. A central training has none.
-    rounds = manifest.lineage.get("round", 0)
-    own = make_yardstick(manifest.metrics, read_quality_of(manifest), _count_training(stores, manifest, run, rounds))
-    own = own.model_copy(update={"deviation": manifest.lineage.get(METRICS_DEVIATION) or 0})
+    rounds = manifest.lineage.round or 0
+    own = make_yardstick(manifest.metrics, manifest.lineage.results, _count_training(stores, manifest, run, rounds))
+    own = own.model_copy(update={"deviation": manifest.lineage.metrics_deviation or 0})
     # A version with the weights of another has other thresholds, so the run's last report does not describe it.
-    has_own_run = WEIGHTS_OF not in manifest.lineage
+    has_own_run = manifest.lineage.weights_of is None
     if measured is None and run is not None and has_own_run:
         measured = find_record(stores.runs, keys.reported_round(run.run_id, rounds), ReportedRound)
     if measured is None:
@@ -144,7 +142,7 @@ def read_client_results(
     `run` is that of the new version, and `reported` is the evaluation of the `live` one. If that has used an imported
     test set, `cloud_run_id` is its id, and the results by client are in a separate record.
     """
-    if run.is_protected or run.input.secure_aggregation or reported.deviation or is_private(live):
+    if run.is_protected or run.input.secure_aggregation or reported.deviation or live.lineage.is_private:
         return None
     if cloud_run_id is None:
         return rank_evaluations(reported.clients)
@@ -157,8 +155,8 @@ def _count_training(stores: EvidenceStores, manifest: Manifest, run: RunRecord |
     # `devices` also counts sites. Their data were never imported, so only the records of rounds show their size.
     if run is not None and run.input.devices:
         counted = _count_rounds(stores, run, rounds)
-    elif "dataset_id" in manifest.lineage:
-        index = find_record(stores.data, keys.dataset_index(manifest.task, manifest.lineage["dataset_id"]), DataIndex)
+    elif manifest.lineage.dataset_id is not None:
+        index = find_record(stores.data, keys.dataset_index(manifest.task, manifest.lineage.dataset_id), DataIndex)
         counted = TrainingData() if index is None else count_imported(index)
     else:
         return TrainingData()

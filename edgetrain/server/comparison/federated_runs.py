@@ -17,7 +17,6 @@ from functools import partial
 
 from edgetrain.contracts import DataIndex, Manifest, RunRecord
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
 from edgetrain.server.comparison.decision import Decision
@@ -58,7 +57,7 @@ def judge_run_in_cloud(
     # The number of new examples and the stored results come from the data, and a protected run publishes neither.
     of_new, of_live = measure_both(models, new, live, test_set, index, deadline, counts_new=not run.is_protected)
     change = find_change(models.get, new, live)
-    remarks = list_promotion_remarks(new.lineage.get(THRESHOLDS, {}), new.version, live, change)
+    remarks = list_promotion_remarks(new.lineage.thresholds, new.version, live, change)
     # The fresh metrics take precedence. Only the published ones have a detector's baseline, the constant box.
     scores = make_scores(spec, replace(of_new, metrics=new.metrics | of_new.metrics), live, of_live, change, remarks)
     scores = replace(scores, is_count_private=run.is_protected)

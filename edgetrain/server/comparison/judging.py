@@ -12,7 +12,6 @@ from math import hypot
 
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import choose_shared_score
-from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.contracts.yardsticks import ReleaseTerms
 from edgetrain.models.evaluation.chance import estimate_margin
@@ -158,7 +157,7 @@ def _read_scores(stores: EvidenceStores, pair: VersionPair, results: Results, ca
     remarks = (
         *list_omission_caveats(new.omissions, pair.place or "cloud"),
         *list_omission_advice(new.omissions, live.task),
-        *list_promotion_remarks(pair.new.lineage.get(THRESHOLDS, {}), pair.new.version, live, change),
+        *list_promotion_remarks(pair.new.lineage.thresholds, pair.new.version, live, change),
     )
     return replace(
         scores,

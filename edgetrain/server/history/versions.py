@@ -3,13 +3,11 @@
 A version's *manifest* lists its files and metrics, and its *lineage* records how it was trained.
 """
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
-from edgetrain.contracts import DataIndex, Manifest
+from edgetrain.contracts import DataIndex, Lineage, Manifest
 from edgetrain.contracts.listed.results import Epsilon, shown_of
 from edgetrain.contracts.listed.versions import Version, VersionFile
-from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.conditions import DECLARED, list_version_conditions
@@ -33,11 +31,12 @@ def read_version(
         manifest: Its manifest, with the ONNX files that were attached later.
         get: Reads ModelsBucket without a cache.
         names_sites: Whether the reader may see the names of sites. Otherwise their number is given.
-        index: Its data set, for the conditions of an epsilon that an earlier release has recorded without them.
+        index: Its data set, for the conditions of an epsilon whose origins are not recorded.
         compare: Compares it with another version.
     """
     manifest = apply_lapse(manifest, get)
-    means = manifest.client_means
+    means = manifest.lineage.client_means
+    lineage = manifest.lineage.model_dump(mode="json")
     # What the version's epsilon has to cover, and whether it does.
     conditions = list_version_conditions(manifest, index)
     return Version(
@@ -46,9 +45,9 @@ def read_version(
         files=tuple(VersionFile(name=file.name, sha256=file.sha256, size=file.size) for file in manifest.files),
         metrics=manifest.metrics,
         client_means=means,
-        lineage=manifest.lineage if names_sites else anonymize_lineage(manifest.lineage),
+        lineage=lineage if names_sites else anonymize_lineage(lineage),
         privacy=conditions,
-        shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), means) if manifest.metrics else None,
+        shown=shown_of(manifest.metrics, manifest.lineage.metrics_deviation, means) if manifest.metrics else None,
         epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
         audience=describe_api_audience(manifest, names_sites=names_sites),
         verdict=append_caveats(verdict_on(manifest), read_onnx_caveats(manifest, get)),
@@ -56,13 +55,15 @@ def read_version(
     )
 
 
-def _epsilon(lineage: Mapping[str, Any], *, is_declared: bool) -> Epsilon | None:
+def _epsilon(lineage: Lineage, *, is_declared: bool) -> Epsilon | None:
     """Return the privacy loss that a version's lineage records, for examples or else for clients; None without one.
 
     `is_declared` means that a trainer's own code has added the noise, which Edgetrain cannot check.
     """
-    if "example_epsilon" in lineage:
-        return Epsilon(
-            unit="example", epsilon=lineage["example_epsilon"], delta=lineage["example_delta"], is_declared=is_declared
-        )
-    return Epsilon(unit="client", epsilon=lineage["epsilon"], delta=lineage["delta"]) if "epsilon" in lineage else None
+    if lineage.for_examples is not None:
+        epsilon, delta = lineage.for_examples
+        return Epsilon(unit="example", epsilon=epsilon, delta=delta, is_declared=is_declared)
+    if lineage.for_clients is not None:
+        epsilon, delta = lineage.for_clients
+        return Epsilon(unit="client", epsilon=epsilon, delta=delta)
+    return None

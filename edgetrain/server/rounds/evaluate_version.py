@@ -18,7 +18,7 @@ from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import SAMPLE_WEIGHT, Manifest, ReportedRound, RoundRequest, RunRecord, TaskSpec
 from edgetrain.contracts.drift import EvaluationPoint
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
-from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric, metric_of
+from edgetrain.contracts.metrics import main_metric, metric_of
 from edgetrain.contracts.results import RunQuality, add_source_kind
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
@@ -83,9 +83,7 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
         if is_forecast(spec):  # its error follows the season and the clients' levels
             expected = None
         # The last argument is the standard deviation of the noise that sites have added to the published metrics.
-        is_alarming, summary = judge_worsening(
-            evaluation, metric, expected, manifest.lineage.get(METRICS_DEVIATION) or 0
-        )
+        is_alarming, summary = judge_worsening(evaluation, metric, expected, manifest.lineage.metrics_deviation or 0)
         point = EvaluationPoint(
             at=run.created_at,
             version=manifest.version,
@@ -122,7 +120,7 @@ def _measure_version(
     if not run.is_reported:
         measured = _measure_test_set(stores, programs, run)
         quality = find_quality(read_spec(stores, run.task, run.program_id), measured, "cloud")
-        if quality is not None and not is_private(_read_manifest(stores, run)):
+        if quality is not None and not _read_manifest(stores, run).lineage.is_private:
             shown = renumber_worst(RunQuality(quality=quality), read_run_index(stores, run).test)
             write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), shown)
         # Single examples stay out of `reported.json`, which an erasure does not replace.

@@ -13,7 +13,7 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, Manifest, RunRecord, TaskSpec
-from edgetrain.contracts.probabilities import TASK_THRESHOLDS, WEIGHTS_OF, normalize_thresholds
+from edgetrain.contracts.probabilities import normalize_thresholds
 from edgetrain.contracts.round_metrics import ThresholdChange
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.federated.protocol.features import THRESHOLDS
@@ -75,7 +75,9 @@ def _resolve_thresholds(models: ObjectStore, run: RunRecord, spec: TaskSpec, liv
     """Return the normalised thresholds that the run should have, or None if `live` says nothing about them."""
     classes = len(spec.labels)
     # A choice that is newer than the run is also newer than its input, and than its task's own thresholds.
-    if WEIGHTS_OF in live.lineage and datetime.fromisoformat(live.created_at) > datetime.fromisoformat(run.created_at):
+    if live.lineage.weights_of is not None and datetime.fromisoformat(live.created_at) > datetime.fromisoformat(
+        run.created_at
+    ):
         own = read_version_spec(models, live.task, live.version)
         return normalize_thresholds(own.thresholds, classes) if own.labels == spec.labels else None
     if run.input.thresholds is not None:
@@ -84,9 +86,9 @@ def _resolve_thresholds(models: ObjectStore, run: RunRecord, spec: TaskSpec, liv
     base = None
     if run.input.base_version is not None:
         base = find_record(models, keys.model_file(run.task, run.input.base_version, keys.MANIFEST_FILE), Manifest)
-        if base is None and TASK_THRESHOLDS not in live.lineage:  # it was deleted, and may have had a choice
+        if base is None and not live.lineage.has_chosen_thresholds:  # it was deleted, and may have had a choice
             return None
     earlier = choose_predecessor(base, live)
-    if earlier is None or TASK_THRESHOLDS not in earlier.lineage:
+    if earlier is None or not earlier.lineage.has_chosen_thresholds:
         return normalize_thresholds(spec.thresholds, classes)
     return keep_thresholds(earlier, read_version_spec(models, earlier.task, earlier.version), spec).thresholds

@@ -13,7 +13,7 @@ The *reference* has the counts with which a served version's inputs are compared
 
 import hashlib
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -24,6 +24,7 @@ from edgetrain.contracts import (
     DetectorSpec,
     EvaluatedRound,
     FileEntry,
+    Lineage,
     Manifest,
     ModelPointer,
     PublishedModel,
@@ -34,13 +35,10 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
-from edgetrain.contracts.detectors import DOUBT_SCORE, TRAINER_MIN_SCORE
 from edgetrain.contracts.drift import EMPTY_REFERENCE
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
-from edgetrain.contracts.learners import SOLVED_LAYER
-from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
-from edgetrain.contracts.probabilities import THRESHOLDS_SINCE
-from edgetrain.contracts.results import ModelResults, RunQuality
+from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts.results import RunQuality
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.learners.base import StandaloneLearner
 from edgetrain.federated.learners.registry import create_learner
@@ -49,7 +47,7 @@ from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode_as_views, encode
 from edgetrain.models.detection.centres import MIN_SCORE, count_max_detections
-from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
+from edgetrain.models.evaluation.kept_thresholds import record_thresholds, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
 from edgetrain.server.rounds.followed_thresholds import apply_threshold_change, find_new_thresholds
@@ -89,27 +87,12 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     scored = kept_round if kept_round.metrics else reported
     metrics = scored.metrics
     spec = read_spec(stores, run.task, run.program_id)
-    lineage_fields = make_threshold_lineage(spec, run.thresholds)
-    if kept_round.thresholds_since is not None:
-        lineage_fields[THRESHOLDS_SINCE] = kept_round.thresholds_since
-    if spec.is_solved and spec.learner is not None:
-        # The published task.json loses its learner (`_build_version_files`), so the lineage records it.
-        lineage_fields[SOLVED_LAYER] = spec.learner.model_dump(mode="json")
-    if doubt_score is not None:
-        lineage_fields[DOUBT_SCORE] = doubt_score
-    # A trainer's detector has no file for its threshold, so the lineage holds it.
-    if run.trainer is not None and spec.kind == "detection":
-        lineage_fields[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
-    if scored.deviation is not None:
-        lineage_fields[METRICS_DEVIATION] = scored.deviation
-    if scored.private_results is not None:
-        lineage_fields |= scored.private_results.to_lineage()
-    # In a run with `example_privacy`, this adds the epsilon, and removes the data's id, which is a checksum of them.
-    lineage = add_example_lineage(
-        _build_lineage(run, kept_round, files, lineage_fields, quality, metrics), run, kept_round.closed.round
+    lineage = _describe_origin(run, kept_round, spec, metrics, min_score).model_copy(
+        update={"doubt_score": doubt_score, "metrics_deviation": scored.deviation}
     )
-    if (choice := read_round_choice(stores.runs, run, row)) is not None:
-        lineage |= choice.to_lineage()
+    lineage = lineage.with_results(quality).with_private_results(scored.private_results)
+    choice = read_round_choice(stores.runs, run, row)
+    lineage = _add_privacy(lineage, run, kept_round, files).with_choice(choice)
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
         # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
@@ -264,7 +247,7 @@ def _build_version_files(
     spec_body = read_built(keys.SPEC_FILE)
     spec = parse_record(spec_body, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     published = set_thresholds(spec, run.thresholds)
-    if spec.is_solved:  # an ordinary network, which earlier devices can run
+    if spec.is_solved:  # it is run as an ordinary network, and its lineage has the learner
         published = published.model_copy(update={"learner": None})
     if published != spec:
         spec_body = (published.model_dump_json(indent=2) + "\n").encode()
@@ -325,49 +308,42 @@ def _store_version_file(
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
-def _build_lineage(
-    run: RunRecord,
-    last: EvaluatedRound,
-    files: Iterable[str],
-    extra_fields: Mapping[str, Any],
-    quality: ModelResults | None,
-    metrics: Iterable[str],
-) -> dict[str, Any]:
-    """Return the manifest's lineage: the run, data and program that made the version, its quality and privacy loss.
+def _describe_origin(
+    run: RunRecord, last: EvaluatedRound, spec: TaskSpec, metrics: Iterable[str], min_score: float | None
+) -> Lineage:
+    """Return the lineage without results and privacy. `metrics` are the names of the version's metrics."""
+    has_trainer = run.trainer is not None
+    threshold = MIN_SCORE if min_score is None else min_score
+    lineage = Lineage(
+        architecture="federated",
+        run_id=run.run_id,
+        round=last.closed.round,
+        dataset_id=run.dataset_id,
+        program_id=run.program_id,
+        execution_arn=run.execution_arn,
+        code_version=run.code_version,
+        base_version=run.input.base_version,
+        sites=run.input.sites,
+        learner=None if run.learner is None else run.method,
+        thresholds_since=last.thresholds_since,
+        solved_layer=spec.learner if spec.is_solved else None,
+        min_score=threshold if has_trainer and spec.kind == "detection" else None,
+        client_means=tuple(run.means_among(metrics)) if has_trainer else (),
+        test_part=("half_of_clients" if run.divides_test_clients else "half") if run.divides_test_set else None,
+    )
+    return record_thresholds(lineage, spec, run.thresholds)
 
-    `files` and `metrics` are the names of the version's files and metrics. Of a private run's lineage, only what its
-    privacy covers is kept.
+
+def _add_privacy(lineage: Lineage, run: RunRecord, last: EvaluatedRound, files: Iterable[str]) -> Lineage:
+    """Return a private run's lineage with its privacy loss, and with only what that covers; any other unchanged.
+
+    `files` are the names of the version's files.
     """
-    base = run.input.base_version
-    privacy = last.closed.privacy
-    lineage: dict[str, Any] = {
-        "architecture": "federated",
-        "run_id": run.run_id,
-        "round": last.closed.round,
-        "dataset_id": run.dataset_id,
-        "program_id": run.program_id,
-        "execution_arn": run.execution_arn,
-        "code_version": run.code_version,
-    }
-    if base is not None:
-        lineage["base_version"] = base
-    if run.input.sites:
-        lineage["sites"] = ",".join(run.input.sites)
-    if run.learner is not None:
-        lineage["learner"] = run.method
-    lineage.update(extra_fields)
-    if run.trainer is not None:
-        # These metrics are only means of the clients' own values.
-        lineage[CLIENT_MEANS] = list(run.means_among(metrics))
-    if run.divides_test_set:
-        # The metrics are of half the test set, because the other half has chosen the round.
-        lineage[TEST_PART] = "half_of_clients" if run.divides_test_clients else "half"
-    if quality:
-        lineage.update(quality.to_lineage())
-    if privacy is None:
-        return lineage
-    # `origins` say whether the task and the metrics come from public data or have noise, and `privacy.model` says what
-    # the whole model reveals. A run that an earlier release began lacks them.
-    if run.origins is None or privacy.model is None:
-        return {**lineage, "epsilon": privacy.epsilon, "delta": privacy.delta}
-    return redact_lineage(lineage, files, run.origins, privacy.model)
+    if (privacy := last.closed.privacy) is not None:
+        # `origins` say whether the task and the metrics come from public data or have noise, and `privacy.model` says
+        # what the whole model reveals. Without them, the version's conditions say what its epsilon leaves out.
+        if run.origins is None or privacy.model is None:
+            lineage = lineage.model_copy(update={"epsilon": privacy.epsilon, "delta": privacy.delta})
+        else:
+            lineage = redact_lineage(lineage, files, run.origins, privacy.model)
+    return add_example_lineage(lineage, run, last.closed.round)

@@ -29,7 +29,7 @@ from edgetrain.federated.sums.omissions import decode_omissions, hide_small_omis
 from edgetrain.federated.sums.tallies import TallySum, sum_tallies
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.models.evaluation.kept_thresholds import set_thresholds
-from edgetrain.models.evaluation.private_results import describe_earlier_sites
+from edgetrain.models.evaluation.private_results import describe_missing_histograms
 from edgetrain.models.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.models.runtime.metrics.lacking_examples import (
     correct_assessment,
@@ -118,7 +118,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     from_histogram = None if summed.histogram is None else read_histogram(spec, summed.histogram)
     private_results = None if from_histogram is None else from_histogram.details
     if summed.without_histogram:
-        private_results = PrivateResults(earlier_sites=summed.without_histogram)
+        private_results = PrivateResults(lacks_histogram=True, sites_without_histogram=summed.without_histogram)
     deviation = None
     findings = None
     assessment = None
@@ -261,7 +261,7 @@ def _list_client_evaluations(reports: MetricReports) -> tuple[ClientEvaluation, 
 def _explain_missing_score(summed: TallySum) -> str:
     """Explain why a sum of noisy tallies gives no metric."""
     if summed.without_histogram:
-        return describe_earlier_sites(summed.without_histogram)
+        return describe_missing_histograms(summed.without_histogram)
     return "the test examples are too few to tell the model's errors from the noise"
 
 

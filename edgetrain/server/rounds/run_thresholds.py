@@ -6,7 +6,6 @@ run started from.
 
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, Manifest, RunRecord
-from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.quality import ChosenOn
 from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.storage.base import ObjectStore, find_record, read_record
@@ -37,8 +36,8 @@ def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | N
         return None, None
     manifest = read_record(models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
     min_score = _find_threshold(models, run.task, base)
-    doubt_score = manifest.lineage.get(DOUBT_SCORE)
-    if min_score is None or not isinstance(doubt_score, float):
+    doubt_score = manifest.lineage.doubt_score
+    if min_score is None or doubt_score is None:
         return None, None
     return min_score, doubt_score
 
@@ -56,4 +55,4 @@ def _find_threshold(models: ObjectStore, task: str, version: int) -> float | Non
     if detector is not None:
         return detector.min_score
     manifest = find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
-    return None if manifest is None else manifest.trainer_min_score
+    return None if manifest is None else manifest.lineage.min_score

@@ -7,7 +7,7 @@ A deployment's setup and `sdk/models/pretrained.py` call these functions. The *s
 task `objects` (`PRETRAINED_TASK`). Other detectors get the next free number. The setup's function receives each
 detector as an *archive*, whose entries `to_entries` makes.
 
-`models` is ModelsBucket. A version's *manifest* lists its files, and its *lineage* is the dictionary in it that records
+`models` is ModelsBucket. A version's *manifest* lists its files, and its *lineage* is the part of it that records
 the model's origin. `claim_version` gives the next free number to an *owner*, which is any text, and the same number
 whenever that owner asks again. A *golden* test is an image with the detections that the model must give for it.
 """
@@ -18,10 +18,10 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import Any, Final, NamedTuple, Self
+from typing import Final, NamedTuple, Self
 
 from edgetrain import keys
-from edgetrain.contracts import FileEntry, GoldenTest, Manifest
+from edgetrain.contracts import FileEntry, GoldenTest, Lineage, Manifest
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.notes import mark_routine
@@ -48,7 +48,7 @@ class PretrainedDetector:
         load: Returns its files by name. That may be a download, so it is only called if they are needed.
     """
 
-    lineage: Mapping[str, Any]
+    lineage: Lineage
     golden: GoldenTest
     golden_image: bytes
     load: Callable[[], Mapping[str, bytes]]
@@ -56,15 +56,15 @@ class PretrainedDetector:
     @property
     def source(self) -> str:
         """Return the text that identifies the detector."""
-        return str(self.lineage["source"])
+        return str(self.lineage.source)
 
     def is_version(self, manifest: Manifest) -> bool:
         """Return whether a version is this detector."""
-        return manifest.lineage.get("source") == self.source
+        return manifest.lineage.source == self.source
 
     def to_entries(self) -> dict[str, bytes]:
         """Return name -> content for an archive."""
-        about = {"lineage": self.lineage, "golden": self.golden.model_dump(mode="json")}
+        about = {"lineage": self.lineage.model_dump(mode="json"), "golden": self.golden.model_dump(mode="json")}
         return {**self.load(), keys.GOLDEN_FILE: self.golden_image, ABOUT: json.dumps(about).encode()}
 
     @classmethod
@@ -74,7 +74,9 @@ class PretrainedDetector:
         about = json.loads(files.pop(ABOUT))
         image = files.pop(keys.GOLDEN_FILE)
         golden = GoldenTest.model_validate_json(json.dumps(about["golden"]))
-        return cls(lineage=about["lineage"], golden=golden, golden_image=image, load=lambda: files)
+        return cls(
+            lineage=Lineage.model_validate(about["lineage"]), golden=golden, golden_image=image, load=lambda: files
+        )
 
 
 class Registered(NamedTuple):
@@ -98,7 +100,7 @@ def register_first_version(
         if detector.is_version(manifest):
             return Registered(manifest, is_new=False)
         lineage = manifest.lineage
-        origin = lineage.get("run_id") or lineage.get("source") or lineage.get("architecture")
+        origin = lineage.run_id or lineage.source or lineage.architecture
         raise _make_version_taken_error(detector, f"it was published on {manifest.created_at} from {origin}")
     # The files are loaded first, so that a failed download claims no number.
     files = detector.load()
@@ -138,7 +140,7 @@ def _publish(
         files=tuple(store_version_file(models, task, version, name, body, detector.source) for name, body in bodies),
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         metrics={},
-        lineage=dict(detector.lineage),
+        lineage=detector.lineage,
         golden=detector.golden,
     )
     return Registered(write_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), manifest), is_new=True)

@@ -38,7 +38,7 @@ def plan_stored_carry(models: ObjectStore, base: Manifest, program_id: str, *, o
     program = files.get(keys.PROGRAM_FILE)
     # If two different programs both have frozen layers, the plan has to check that these compute the same *features*,
     # which is their output. The two `fronts` are functions that compute them, for the old and the new program.
-    if old.features and new.features and program is not None and base.lineage.get("program_id") != program_id:
+    if old.features and new.features and program is not None and base.lineage.program_id != program_id:
         fronts = (
             partial(compute_features, read_verified(models, program.key, program.sha256), old),
             partial(compute_features, models.get(of_program(keys.PROGRAM_FILE)), new),

@@ -83,7 +83,7 @@ def _choose_program(
     if is_remote and cuts_otherwise:
         obstacle = obstacle or f"the task takes {find_encoding_settings(spec).describe()} by now"
     # The program that trained the version, if its manifest names one.
-    program_id = base.lineage.get("program_id")
+    program_id = base.lineage.program_id
     decodes_otherwise = version_spec.averages_boxes != spec.averages_boxes
     # This change rules out the current program only if the version's own one could measure in its place.
     if decodes_otherwise and program_id and not classes.added:

@@ -10,9 +10,6 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.privacy.uses import EpsilonLapse
 from edgetrain.errors import ObjectNotFound
-from edgetrain.federated.privacy.example_origins import EXAMPLE_USES
-from edgetrain.federated.privacy.origins import EPSILONS, PRIVACY
-from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.storage.base import ObjectStore, parse_record, write_record
 
 
@@ -23,17 +20,18 @@ def record_lapse(models: ObjectStore, version: Manifest, why: str) -> None:
 
 def apply_lapse(version: Manifest, get: Callable[[str], bytes]) -> Manifest:
     """Return the manifest, with the reason in place of its epsilon if that has lapsed. `get` reads ModelsBucket."""
-    if not is_private(version):
+    if not version.lineage.is_private:
         return version
     key = keys.model_file(version.task, version.version, keys.LAPSE_FILE)
     try:
         lapse = parse_record(get(key), key, EpsilonLapse)
     except ObjectNotFound:
         return version
-    lineage = {name: value for name, value in version.lineage.items() if name not in EPSILONS}
+    lineage = version.lineage.without_epsilons()
     unprotected = {"unprotected": lapse.why}
-    if PRIVACY in lineage:
-        lineage[PRIVACY] = {**lineage[PRIVACY], "origins": lineage[PRIVACY]["origins"] | unprotected}
-    if EXAMPLE_USES in lineage:
-        lineage[EXAMPLE_USES] = lineage[EXAMPLE_USES] | unprotected
+    if (privacy := lineage.privacy) is not None:
+        privacy = privacy.model_copy(update={"origins": privacy.origins.model_copy(update=unprotected)})
+    if (uses := lineage.example_uses) is not None:
+        uses = uses.model_copy(update=unprotected)
+    lineage = lineage.model_copy(update={"privacy": privacy, "example_uses": uses})
     return version.model_copy(update={"lineage": lineage})

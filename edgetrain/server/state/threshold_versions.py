@@ -5,42 +5,29 @@ class. Versions never change, so other thresholds need a new one. PublishModel c
 run without rounds has measured them, and `edgetrain/sdk/models/choosing_thresholds.py` calls it if they cannot be
 measured.
 
-A version's `Manifest` lists its files and its metrics, and its *lineage* is a dictionary that records how it was made.
-The imported constants in capitals, except `SHORT_METRICS`, are keys of that dictionary. A version's *reference* has the
+A version's `Manifest` lists its files and its metrics, and its *lineage* records how it was made.
+A version's *reference* has the
 histograms of input and answers with which monitoring compares its use. `models` is ModelsBucket.
 """
 
 import hashlib
-from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import SHORT_METRICS, FileEntry, Manifest, ProgramPointer, ReportedRound, TaskSpec
-from edgetrain.contracts.assessment import ASSESSMENT
+from edgetrain.contracts import SHORT_METRICS, FileEntry, Lineage, Manifest, ProgramPointer, ReportedRound, TaskSpec
 from edgetrain.contracts.drift import Reference
-from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART
-from edgetrain.contracts.probabilities import (
-    MEASURED_IN,
-    PROBABILITIES,
-    TASK_THRESHOLDS,
-    TEST_DATASET,
-    THRESHOLDS,
-    WEIGHTS_OF,
-)
 from edgetrain.contracts.results import add_caveats
 from edgetrain.contracts.tasks import Thresholds
 from edgetrain.contracts.versions import VersionAccess
-from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
+from edgetrain.models.evaluation.kept_thresholds import record_thresholds, set_thresholds
 from edgetrain.server.state.lapses import apply_lapse
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, copy_verified, find_record, parse_record, read_verified, write_record
 
 #: The metrics that depend only on the probabilities, and so stay true with other thresholds.
 UNCHANGED_METRICS: Final = frozenset({"loss", "auc", "micro_auc", "pr_auc"})
-#: The entries of a lineage that are not copied, because they describe the old thresholds and the results with them.
-REPLACED_ENTRIES: Final = frozenset({ASSESSMENT, PROBABILITIES, THRESHOLDS, TASK_THRESHOLDS, MEASURED_IN})
 
 
 @dataclass(frozen=True)
@@ -93,10 +80,11 @@ def publish_with_thresholds(
     # An operator's decision on who may download the weights holds for the new version too.
     if access is not None:
         write_record(models, keys.model_file(base.task, version, keys.ACCESS_FILE), access)
-    lineage = {
-        name: value for name, value in apply_lapse(base, models.get).lineage.items() if name not in REPLACED_ENTRIES
-    }
-    lineage |= {WEIGHTS_OF: base.version, **_describe_choice(models, base, spec)}
+    # The assessment describes the results with the other thresholds.
+    copied = {"weights_of": base.version, "assessment": None, "measured_in": None}
+    lineage = apply_lapse(base, models.get).lineage.model_copy(update=copied)
+    of_task = spec.with_thresholds(_read_task_thresholds(models, base, spec))
+    lineage = record_thresholds(lineage, of_task, spec.thresholds)
     if measurement is None:
         metrics = {
             name: value for name, value in base.metrics.items() if SHORT_METRICS.get(name, name) in UNCHANGED_METRICS
@@ -105,8 +93,8 @@ def publish_with_thresholds(
         metrics = measurement.reported.metrics
         lineage = _add_measurement(lineage, measurement)
     # This entry lists the metrics that are means over clients, so it has to follow the new metrics.
-    if CLIENT_MEANS in lineage:
-        lineage[CLIENT_MEANS] = [name for name in spec.evaluated if name in metrics]
+    if base.has_trainer:
+        lineage = lineage.model_copy(update={"client_means": tuple(name for name in spec.evaluated if name in metrics)})
     manifest = Manifest(
         task=base.task,
         version=version,
@@ -144,12 +132,6 @@ def _store_file(models: ObjectStore, entry: FileEntry, key: str, spec: TaskSpec)
     return FileEntry(name=entry.name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
-def _describe_choice(models: ObjectStore, base: Manifest, spec: TaskSpec) -> dict[str, Any]:
-    """Return the lineage's entries for the thresholds of `spec`, and for those that the task has now."""
-    of_task = _read_task_thresholds(models, base, spec)
-    return make_threshold_lineage(spec.with_thresholds(of_task), spec.thresholds)
-
-
 def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -> Thresholds | None:
     """Return the thresholds of the task's current program.
 
@@ -160,24 +142,21 @@ def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -
         current = find_record(models, keys.program_file(base.task, pointer.program_id, keys.SPEC_FILE), TaskSpec)
         if current is not None and current.labels == spec.labels:
             return current.thresholds
-    # Only a version whose thresholds an operator has chosen has `TASK_THRESHOLDS`. Any other has the task's own.
-    recorded = base.lineage.get(TASK_THRESHOLDS, base.lineage.get(THRESHOLDS))
+    recorded = base.lineage.task_thresholds if base.lineage.has_chosen_thresholds else base.lineage.thresholds
     return tuple(recorded[label] for label in spec.labels) if recorded and {*recorded} == {*spec.labels} else None
 
 
-def _add_measurement(lineage: Mapping[str, Any], measurement: Measurement) -> dict[str, Any]:
+def _add_measurement(lineage: Lineage, measurement: Measurement) -> Lineage:
     """Return a lineage with what was measured, in place of what it says about the earlier test."""
     reported = measurement.reported
-    added = {name: value for name, value in lineage.items() if name not in (METRICS_DEVIATION, TEST_PART, TEST_DATASET)}
-    added[MEASURED_IN] = measurement.run_id
-    if reported.assessment is not None:
-        added |= add_caveats(reported.assessment, reported.caveats).to_lineage()
-    if reported.deviation is not None:
-        added[METRICS_DEVIATION] = reported.deviation
-    # Thresholds change no probability, so the earlier calibration stays unless there is a new one.
-    if reported.private_results is not None:
-        added |= reported.private_results.to_lineage()
     # A private version names no data set, because an id is a checksum of the clients' data.
-    if "dataset_id" in lineage and measurement.dataset_id not in (None, lineage["dataset_id"]):
-        added[TEST_DATASET] = measurement.dataset_id
-    return added
+    is_other_data = lineage.dataset_id not in (None, measurement.dataset_id)
+    measured = {
+        "measured_in": measurement.run_id,
+        "metrics_deviation": reported.deviation,
+        "test_part": None,
+        "test_dataset_id": measurement.dataset_id if is_other_data else None,
+    }
+    results = reported.assessment and add_caveats(reported.assessment, reported.caveats)
+    # Thresholds change no probability, so the earlier calibration stays unless there is a new one.
+    return lineage.model_copy(update=measured).with_results(results).with_private_results(reported.private_results)

@@ -4,16 +4,17 @@ A model's weights can reveal the rows that it was trained on. So a version that 
 open to every user, unless an operator has opened it or rolled it out. Only those that the web app is made to run are
 open: detectors and the tasks of handwriting, provided that no site or device has trained them.
 
-A version's `Manifest` is its record in ModelsBucket. Its *lineage* is a dictionary that says how the version was made,
+A version's `Manifest` is its record in ModelsBucket. Its *lineage* says how the version was made,
 for example by which run (`run_id`), with which `sites`, and from which `base_version`.
 """
 
-from collections.abc import Callable, Mapping
-from typing import Any, Final
+from collections.abc import Callable
+from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord
-from edgetrain.contracts.versions import SIMULATED_PRIVACY, VersionAccess
+from edgetrain.contracts.lineage import Epsilons
+from edgetrain.contracts.versions import VersionAccess
 from edgetrain.errors import ObjectNotFound
 from edgetrain.server.state.lapses import apply_lapse
 from edgetrain.server.validation.new_tests import list_ancestors
@@ -21,8 +22,6 @@ from edgetrain.storage.base import Record, parse_record
 
 #: Returns the bytes of an object, or raises `ObjectNotFound`.
 Get = Callable[[str], bytes]
-#: The entries of a lineage with the version's epsilon and delta, for whole clients and for single examples.
-GUARANTEES: Final = (("epsilon", "delta"), ("example_epsilon", "example_delta"))
 #: A weaker guarantee opens no version. Otherwise an administrator could get the owners' model with token noise.
 MAX_OPEN_EPSILON: Final = 10
 MAX_OPEN_DELTA: Final = 0.001
@@ -60,15 +59,15 @@ def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> boo
         if version is None:
             return True
         lineage = apply_lapse(version, get_model).lineage
-        if _has_enough_noise(lineage.get(SIMULATED_PRIVACY, lineage)):
+        if _has_enough_noise(lineage.simulated_privacy or lineage):
             continue
-        if "sites" in lineage:
+        if lineage.sites:
             return True
-        if lineage.get("architecture") in TRAINED and not _is_for_browsers(version):
+        if lineage.architecture in TRAINED and not _is_for_browsers(version):
             return True
-        if lineage.get("architecture") == "federated":
+        if lineage.architecture == "federated":
             # A lineage names sites, but only the run's record shows whether devices have trained.
-            run = _find(get_run, keys.run_record(lineage["run_id"]), RunRecord)
+            run = None if lineage.run_id is None else _find(get_run, keys.run_record(lineage.run_id), RunRecord)
             if run is None or run.input.devices:
                 return True
     return False
@@ -78,11 +77,9 @@ def _is_for_browsers(manifest: Manifest) -> bool:
     return manifest.task in HANDWRITING or any(file.name == keys.DETECTOR_FILE for file in manifest.files)
 
 
-def _has_enough_noise(lineage: Mapping[str, Any]) -> bool:
-    return any(
-        epsilon in lineage and lineage[epsilon] <= MAX_OPEN_EPSILON and lineage[delta] <= MAX_OPEN_DELTA
-        for epsilon, delta in GUARANTEES
-    )
+def _has_enough_noise(stated: Epsilons) -> bool:
+    guarantees = filter(None, (stated.for_clients, stated.for_examples))
+    return any(epsilon <= MAX_OPEN_EPSILON and delta <= MAX_OPEN_DELTA for epsilon, delta in guarantees)
 
 
 def _descends_from_closed(manifest: Manifest, get_model: Get) -> bool:

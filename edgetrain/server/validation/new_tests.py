@@ -8,10 +8,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, Manifest
+from edgetrain.contracts import DataIndex, Lineage, Manifest
 from edgetrain.contracts.datasets import are_enough
-from edgetrain.contracts.probabilities import WEIGHTS_OF
-from edgetrain.contracts.versions import HAS_EXAMPLE_HASHES, SIMULATION
 from edgetrain.errors import InvalidRunInput, ObjectNotFound
 from edgetrain.storage.base import parse_record
 
@@ -25,7 +23,7 @@ class NotComparable(Exception):
 
 def list_ancestors(manifest: Manifest, get: Get) -> Iterator[Manifest | None]:
     """Yield the versions whose weights this one has or continues, nearest first. None stands for a missing one."""
-    parent = manifest.lineage.get(WEIGHTS_OF, manifest.lineage.get("base_version"))
+    parent = manifest.lineage.weights_of or manifest.lineage.base_version
     # A parent is always older, which also guarantees that the chain ends.
     if isinstance(parent, int) and parent < manifest.version:
         key = keys.model_file(manifest.task, parent, keys.MANIFEST_FILE)
@@ -102,15 +100,15 @@ def _list_datasets(index: DataIndex, version: Manifest, get: Get) -> set[str]:
     """Return the ids of the data sets that a version may know."""
     datasets = set[str]()
     for one in (version, *list_ancestors(version, get)):
-        lineage = {} if one is None else one.lineage
-        dataset_id = lineage.get("dataset_id")
-        if SIMULATION in lineage and HAS_EXAMPLE_HASHES not in lineage and dataset_id != index.dataset_id:
+        lineage = Lineage() if one is None else one.lineage
+        dataset_id = lineage.dataset_id
+        if lineage.simulation is not None and not lineage.has_example_hashes and dataset_id != index.dataset_id:
             raise NotComparable(
                 f"version {version.version} is from a simulation, and nothing shows what that has trained on"
             )
         if one is None:
             datasets |= {*index.trained_tests, *index.trained_client_tests}
         # A private version names no data set, so an import enters its run. A pretrained one has neither.
-        elif (name := dataset_id or lineage.get("run_id")) is not None:
+        elif (name := dataset_id or lineage.run_id) is not None:
             datasets.add(name)
     return datasets

@@ -325,7 +325,7 @@ def _make_room_for_largest_client(wanted: RunInput, index: DataIndex) -> RunInpu
 
 def _find_base_run(context: RunContext, base: Manifest | None) -> RunRecord | None:
     """Return the run that has trained a version, if it is stored."""
-    run_id = None if base is None else base.lineage.get("run_id")
+    run_id = None if base is None else base.lineage.run_id
     return None if run_id is None else context.stored_run(run_id)
 
 

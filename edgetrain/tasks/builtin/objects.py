@@ -13,7 +13,7 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.common.archives import pack
-from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, SsdAnchors, SsdDecoder
+from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, Lineage, SsdAnchors, SsdDecoder
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import PackageMissing
 from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
@@ -33,14 +33,14 @@ MODEL: Final = slice(184, 9_987_912)
 BACKGROUND: Final = "???"  # the label map's name for the background
 
 #: The version's origin, for its manifest.
-LINEAGE: Final = {
-    "architecture": "pretrained",
-    "source": SOURCE,
-    "licence": LICENCE,
-    "package_file": ASSETS,
-    "package_file_sha256": ASSETS_SHA256,
-    "trained_on": "Open Images V4",
-}
+LINEAGE: Final = Lineage(
+    architecture="pretrained",
+    source=SOURCE,
+    licence=LICENCE,
+    package_file=ASSETS,
+    package_file_sha256=ASSETS_SHA256,
+    trained_on="Open Images V4",
+)
 
 NOTICE: Final = f"""model.tflite: an SSD-MobileNetV2 trained on Open Images V4 by the MediaPipe Authors, copied unchanged out of
 the file {ASSETS} of the npm package

@@ -89,8 +89,8 @@ def index_published_models(runs: ObjectStore, manifests: Iterable[Manifest]) -> 
     """
     published = defaultdict(set)
     for manifest in manifests:
-        run_id = manifest.lineage.get("run_id")
-        number = manifest.lineage.get("round")
+        run_id = manifest.lineage.run_id
+        number = manifest.lineage.round
         if run_id and number and (closed := find_record(runs, keys.closed_round(run_id, number), ClosedRound)):
             published[closed.next.sha256].add(manifest.version)
     return dict(published)

@@ -56,10 +56,10 @@ def erase_in_versions(
             # With a file's whole key as the prefix, `delete_prefix` deletes all S3 versions of that file.
             for name in WITH_EXAMPLES:
                 delete_prefix(models, key(name))
-        elif manifest.lineage.get("dataset_id") not in spared:
+        elif manifest.lineage.dataset_id not in spared:
             try:
                 had_extremes = version in with_reference and remove_extremes(models, task, version, get_publisher)
-                is_central = version in with_examples and "training_id" in manifest.lineage
+                is_central = version in with_examples and manifest.lineage.training_id is not None
                 had_examples = is_central and _remove_examples(models, task, version, get_publisher)
             except DataInvalid as error:
                 damaged.append(str(error))

@@ -73,7 +73,7 @@ def compare_versions(
 
 def _make_pair(stores: EvidenceStores, new: Manifest, old: Manifest, find_site: places.FindSite) -> VersionPair | str:
     """Return the versions with the place in which they can be measured, or why there is none."""
-    run_id = new.lineage.get("run_id")
+    run_id = new.lineage.run_id
     run = None if run_id is None else find_record(stores.runs, keys.run_record(run_id), RunRecord)
     if run is None:
         return f"version {new.version} has no federated run whose clients could measure it"

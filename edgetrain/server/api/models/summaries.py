@@ -2,7 +2,6 @@
 
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.listed.results import RunResult, shown_of
-from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.api.models.messages import VersionSummary
 
@@ -12,7 +11,7 @@ def summarise_version(manifest: Manifest) -> VersionSummary:
     verdict = verdict_on(manifest)
     result = None
     if manifest.metrics:
-        shown = shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), manifest.client_means)
+        shown = shown_of(manifest.metrics, manifest.lineage.metrics_deviation, manifest.lineage.client_means)
         result = RunResult(shown=shown, value=manifest.metrics[shown.name])
         new_clients = verdict and verdict.assessment and verdict.assessment.new_clients
         if new_clients and shown.name in new_clients.scores:

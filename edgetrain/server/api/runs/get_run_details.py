@@ -14,7 +14,6 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation
-from edgetrain.contracts.round_metrics import RoundChoice, locate_version_results
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import RequestRefused
@@ -125,11 +124,11 @@ def _verdict(stores: RunRecordStores, row: RunRow, *, is_admin: bool) -> Verdict
         return None
     key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(stores.models, key, Manifest)
-    results_round = locate_version_results(manifest.lineage, row.rounds_done)
+    results_round = manifest.lineage.locate_results(row.rounds_done)
     stored_quality = read_quality(stores.runs, row.run_id, results_round) if is_admin else None
     verdict = verdict_on(manifest, None if stored_quality is None else stored_quality.quality)
     # There is a choice if the run has not simply published its last round. A remark then says so.
-    choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)
+    choice = manifest.lineage.find_choice(row.rounds_done)
     if verdict is None or choice is None:
         return verdict
     return verdict.model_copy(update={"remarks": (*verdict.remarks, *describe_choice(choice))})

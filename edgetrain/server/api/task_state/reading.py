@@ -252,7 +252,7 @@ class StateReader:
         """Return the runs that have published a version, and `with_newest` those of the newest page of versions."""
         newest = self._catalogue.list_up_to_newest(task)[: limits.DEFAULT_VERSIONS_PAGE] if with_newest else []
         manifests = map_at_once(partial(self._find_manifest, task), [version, *newest], AT_ONCE)
-        return self._work.number_runs([one.lineage["run_id"] for one in manifests if one and "run_id" in one.lineage])
+        return self._work.number_runs([one.lineage.run_id for one in manifests if one and one.lineage.run_id])
 
     def _read_monitoring(self, task: str, version: int) -> Monitoring | None:
         manifest = self._find_manifest(task, version)

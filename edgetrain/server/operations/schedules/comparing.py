@@ -130,7 +130,7 @@ def _conclude(
 
 def _list_missing_devices(stores: RetrainingStores, pair: VersionPair, results: Results | str) -> list[str]:
     """Return the names of the devices that were missing in the new version's last round, or in an evaluation."""
-    key = keys.evaluated_round(pair.run.run_id, pair.new.lineage.get("round", 0))
+    key = keys.evaluated_round(pair.run.run_id, pair.new.lineage.round or 0)
     last = find_record(stores.runs, key, EvaluatedRound)
     names = set() if last is None else {*last.closed.missing_devices}
     if not isinstance(results, str):

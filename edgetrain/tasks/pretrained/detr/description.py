@@ -7,8 +7,7 @@ DETR is a pretrained object detector. `sdk/models/converted_detr.py` downloads i
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import DetectorInput, GoldenTest, Manifest
-from edgetrain.contracts.detectors import DEVICE_MEMORY
+from edgetrain.contracts import DetectorInput, GoldenTest, Lineage, Manifest
 from edgetrain.tasks.pretrained.hub import WEIGHTS_FILE, HubWeights
 
 #: The file on the Hugging Face hub, with its checksum and its size in bytes.
@@ -28,16 +27,16 @@ TITLE: Final = "COCO's 80 classes (DETR with a ResNet-50)"
 MODEL_SHA256: Final = "5deab266721c36df101a4126a894166f228cf0f2cb8ecd3e4cf9919fe9cb3b43"
 
 #: The version's origin, for its manifest.
-LINEAGE: Final = {
-    "architecture": "pretrained",
-    "source": SOURCE,
-    "revision": WEIGHTS.revision,
-    "licence": LICENCE,
-    "package_file": WEIGHTS_FILE,
-    "package_file_sha256": WEIGHTS.sha256,
-    "trained_on": "COCO 2017",
-    DEVICE_MEMORY: 1024,  # the least memory, in MB, of a device that may run it
-}
+LINEAGE: Final = Lineage(
+    architecture="pretrained",
+    source=SOURCE,
+    revision=WEIGHTS.revision,
+    licence=LICENCE,
+    package_file=WEIGHTS_FILE,
+    package_file_sha256=WEIGHTS.sha256,
+    trained_on="COCO 2017",
+    device_memory_mb=1024,
+)
 
 #: The beginning of the version's licence file. The text of the Apache License is appended to it.
 NOTICE: Final = f"""model.tflite: DETR with a ResNet-50, trained on COCO 2017 by N. Carion, F. Massa, G. \
@@ -86,4 +85,4 @@ GOLDEN: Final = GoldenTest(picture=keys.GOLDEN_FILE, detections=((15, 0.968, 0.0
 
 def is_detr(manifest: Manifest) -> bool:
     """Return whether a version is this pretrained model."""
-    return manifest.lineage.get("source") == SOURCE
+    return manifest.lineage.source == SOURCE
