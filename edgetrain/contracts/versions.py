@@ -8,6 +8,7 @@ A *trainer* is a task's own training code.
 from typing import Any, Final
 
 from pydantic import Field, ValidationInfo, ValidatorFunctionWrapHandler, field_validator, model_validator
+from pydantic_core import from_json, to_json
 
 from edgetrain import keys
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
@@ -71,6 +72,10 @@ class Manifest(Contract):
     def has_trainer(self) -> bool:
         """Return whether the version was trained by a task's own code."""
         return any(file.name == keys.TRAINER_FILE for file in self.files)
+
+    def replace_files_in(self, stored: bytes) -> bytes:
+        """Return a stored manifest with the `files` and the `golden` of this one. All else keeps its stored form."""
+        return to_json(from_json(stored) | self.model_dump(mode="json", include={"files", "golden"}))
 
 
 class VersionAccess(Contract):

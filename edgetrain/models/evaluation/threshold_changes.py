@@ -8,7 +8,7 @@ are found. They end with the command that keeps the earlier thresholds.
 decision after a run or a training (`server/comparison/`).
 
 A version's *lineage* says how it was made. Its entry `thresholds` has the thresholds by class, the
-lowest first, and at most `MAX_NAMED_THRESHOLDS` of them. It has the entry `TASK_THRESHOLDS` only if an operator has
+lowest first, and at most `MAX_NAMED_THRESHOLDS` of them. It has the entry `task_thresholds` only if an operator has
 chosen them. An `InterfaceChange` describes how the inputs or classes of two versions differ.
 """
 

@@ -101,10 +101,7 @@ def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
 
 
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
-    """Return the columns of the tables that a task leaves out on purpose.
-
-    They are not a field of `ModelInterface`, because devices with earlier releases have to be able to read that record.
-    """
+    """Return the columns of the tables that a task leaves out on purpose."""
     table = None if isinstance(spec, DetectorSpec) else spec.preprocessing.get(TABLE_COLUMNS)
     return () if table is None else tuple(table.get(IGNORED, ()))
 

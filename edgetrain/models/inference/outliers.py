@@ -84,11 +84,7 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
 
 
 def renew_ranges(reference: Reference) -> Reference:
-    """Return a reference with the ranges of its histograms.
-
-    Earlier releases stored each column's smallest and largest value as its range. These are values of single examples,
-    so stored references are rewritten with this function.
-    """
+    """Return a reference with the ranges of its histograms, which have no value of a single example."""
     return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
 

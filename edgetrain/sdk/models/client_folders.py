@@ -18,10 +18,10 @@ from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.whole_files import explain_write_errors, write_files
 from edgetrain.common.whole_folders import FolderUpdate, check_folder, recover_folder, update_folder
 from edgetrain.errors import UsageError
+from edgetrain.migrations.folders.saved_models import INNER_CLIENTS
 from edgetrain.sdk.models.model_source import ClientModel
 from edgetrain.sdk.models.saved_files import (
     CHOICES_FILE,
-    INNER_CLIENTS,
     RECORD_FILE,
     find_own_files,
     list_inner_models,
@@ -119,7 +119,7 @@ def copy_inner_models(shared: Path) -> Path | None:
         for model, names in models.items():
             # Inside, the models had only the architecture of the shared one.
             files = {keys.ARCHITECTURE_FILE: shared / keys.ARCHITECTURE_FILE}
-            files |= {name: model / name for name in names if name != RECORD_FILE}
+            files |= {name: model / name for name in names}
             write_files(
                 staged / model.name, {name: file.read_bytes() for name, file in files.items() if file.is_file()}
             )

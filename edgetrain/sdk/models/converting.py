@@ -42,7 +42,7 @@ def export(
         format: As in `Result.save`.
         columns: As in `Result.save`.
         images: As in `Result.save`.
-        task: The task's file. Only own layers, a trainer's `export`, and the folders of releases before 0.8 need it.
+        task: The task's file. Only own layers, a trainer's `export`, and a folder without an architecture need it.
         progress: Whether notes are shown on standard error.
 
     Raises:

@@ -377,13 +377,7 @@ class Models:
         check_usable(manifest := self._attach(task, manifest, on_devices=False))
         outputs = session.federation.outputs
         models = session.federation.models
-        # The shared endpoint serves every task that has no endpoint of its own. A deployment with only tasks' own
-        # endpoints is of an earlier release.
-        if outputs.shared_endpoint is None and outputs.endpoints:
-            raise NotDeployed(
-                "the endpoints are of an earlier release, and would not notice a promotion",
-                remedy="run `edgetrain up` or `edgetrain deploy` first",
-            )
+        # The shared endpoint serves every task that has no endpoint of its own.
         if outputs.shared_endpoint is None:
             raise NotDeployed(
                 f"task {manifest.task!r} has no endpoint",

@@ -1,6 +1,6 @@
 """Replace files of a published version, to remove what they contain about single examples (ADR 69).
 
-That is needed when a client's data are erased, and for what earlier releases have stored. A version's *manifest* lists
+That is needed when a client's data are erased. A version's *manifest* lists
 its files with their checksums. Its signatures and the *pointer* to the live version both depend on the manifest's
 bytes, so they have to be renewed with it. A version from a central training also has the training job's *archive*, with
 a manifest of its own inside.
@@ -48,9 +48,10 @@ def renew_manifest(
         if entry.sha256 not in (compute_sha256(models.get(entry.key)), sha256):
             raise DataInvalid(f"{entry.key} does not match its manifest")
         files[name] = entry.model_copy(update={"sha256": sha256, "size": len(content)})
-    body = manifest.model_copy(update={"files": tuple(files.values())}).model_dump_json().encode()
+    key = keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE)
+    body = manifest.model_copy(update={"files": tuple(files.values())}).replace_files_in(models.get(key))
     _renew_signatures(models, manifest, body, get_publisher)
-    models.put(keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE), body, content_type=JSON)
+    models.put(key, body, content_type=JSON)
     live = find_record(models, keys.served_pointer(manifest.task), ServedPointer)
     if live is not None and live.version == manifest.version and live.manifest_sha256 != compute_sha256(body):
         live = live.model_copy(update={"manifest_sha256": compute_sha256(body)})
@@ -97,7 +98,7 @@ def pack_archive(listed: TrainedModel, files: Mapping[str, bytes]) -> bytes:
 
     Its manifest gets their checksums, and loses the files that are gone.
 
-    `listed` is the archive's earlier manifest, as `read_archive` returns it.
+    `listed` is the archive's manifest, as `read_archive` returns it.
     """
     entries = tuple(
         TrainedFile(name=one.name, sha256=compute_sha256(files[one.name]), size=len(files[one.name]))

@@ -5,7 +5,7 @@ loads such a folder takes the files' names from here, and finds the model with `
 
 Only files that Edgetrain has written there, and that the user has not changed, are replaced or removed. They are called
 its *own* files here. The *record*, the hidden `RECORD_FILE`, maps their relative paths to their SHA-256 checksums, and
-is replaced together with them. Folders from earlier releases have no record, so their own files are guessed.
+is replaced together with them.
 
 New files are first *staged*: written to a hidden folder, from which `update_folder` moves them into place. A *trainer*
 is a user's own training code, whose `export` function writes further files, such as a `model.onnx`.
@@ -27,6 +27,7 @@ from edgetrain.common.whole_files import explain_write_errors, write_files
 from edgetrain.common.whole_folders import FolderUpdate, list_files, update_folder
 from edgetrain.contracts import FileEntry, Lineage, Manifest, TaskSpec, TrainedModel
 from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.migrations.folders import saved_models
 from edgetrain.storage.base import Record, parse_record
 
 RECORD_FILE: Final = ".edgetrain-saved.json"
@@ -34,16 +35,12 @@ REPORT_FILE: Final = "report.html"
 HISTORY_FILE: Final = "history.csv"
 #: The table that says which model each client has (`client_folders.py`).
 CHOICES_FILE: Final = "personal_models.csv"
-#: The subfolder in which a stored simulation may have its clients' own models. The next save moves them out.
-INNER_CLIENTS: Final = "clients"
 #: The subfolder in which a saved simulation keeps what a deployment keeps in ModelsBucket, with the keys as paths.
 BUCKET: Final = "models"
 #: The subfolder in which `edgetrain train --local` leaves its model, next to the job's input.
 JOB_MODEL: Final = "model"
 #: The subfolder for what a trainer's `export` writes.
 EXPORT_FOLDER: Final = "export"
-#: The list of that subfolder's files, which earlier releases have written in place of the record.
-EXPORTED_FILE: Final = "exported.json"
 #: The files with which the predictor runs a trainer's `model.onnx`, besides `task.json`.
 ONNX_FILES: Final = (keys.ONNX_FILE, keys.SELF_TEST_FILE, keys.ONNX_SPEC_FILE)
 #: Two folders have the same model if these files are equal.
@@ -137,22 +134,18 @@ def describe_job_output(trained: TrainedModel) -> Manifest:
 def find_version_folder(folder: Path) -> Path:
     """Return the folder that has a saved model's files, which is usually `folder` itself.
 
-    Some simulations of earlier releases have these files only in a version's folder below `BUCKET`.
-
     Raises:
         UsageError: there is no model, or there are several versions and none at the top.
     """
     if any((folder / name).is_file() for name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)):
         return folder
-    found = sorted(folder.glob(f"{BUCKET}/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [
-        *folder.glob(keys.SPEC_FILE)
-    ]
+    found = saved_models.list_nested_versions(folder) or [file.parent for file in folder.glob(keys.SPEC_FILE)]
     if len(found) != 1:
         raise UsageError(
             f"{folder} has no {keys.SPEC_FILE}: "
             "expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
         )
-    return found[0].parent
+    return found[0]
 
 
 def read_task_name(folder: Path) -> str | None:
@@ -164,28 +157,14 @@ def read_task_name(folder: Path) -> str | None:
 def find_own_files(folder: Path) -> dict[str, str]:
     """Return the checksums of a folder's files that Edgetrain has written, and that are unchanged since."""
     recorded = read_checksums(folder)
-    if recorded is None:
-        recorded = _guess_earlier_record(folder)
-    return {name: sha256 for name, sha256 in recorded.items() if _has_content(folder / name, sha256)}
-
-
-def describes_clients(name: str) -> bool:
-    """Return whether a file in a shared model's record is about single clients, and so no part of that model."""
-    return name == CHOICES_FILE or name.startswith(f"{INNER_CLIENTS}/")
+    if recorded is None and read_task_name(folder) is not None:
+        recorded = saved_models.guess_record(folder, PARTS, _parse(folder / keys.MANIFEST_FILE, Manifest))
+    return {name: sha256 for name, sha256 in (recorded or {}).items() if _has_content(folder / name, sha256)}
 
 
 def list_inner_models(folder: Path) -> dict[Path, set[str]]:
     """Return the folders of the clients' own models inside a shared model's, each with the names of its own files."""
-    models = {}
-    if (folder / INNER_CLIENTS).is_dir() and (task := read_task_name(folder)) is not None:
-        own = [Path(name) for name in find_own_files(folder)]
-        for model in (folder / INNER_CLIENTS).iterdir():
-            place = model.relative_to(folder)
-            names = {name.relative_to(place).as_posix() for name in own if place in name.parents}
-            # Only a shared model has a manifest.
-            if names or (read_task_name(model) == task and not (model / keys.MANIFEST_FILE).exists()):
-                models[model] = {*names, *find_own_files(model), RECORD_FILE}
-    return models
+    return saved_models.list_inner_models(folder, read_task_name, find_own_files)
 
 
 def list_staying_files(folder: Path, staged: Path) -> list[str]:
@@ -230,8 +209,7 @@ def spare_users_files(folder: Path, update: FolderUpdate) -> None:
     staged = read_checksums(update.staged) or {}
     own = find_own_files(folder)
     if read_checksums(folder) is None and read_task_name(folder) is not None:
-        # Earlier releases kept no checksum of these, and replaced them with each download.
-        own |= _hash_present(folder, (name for name in (keys.KERAS_FILE, keys.ONNX_FILE) if name in staged))
+        own |= _hash_present(folder, saved_models.list_replaceable(staged))
     # Any other file under a name that is written, or that would count as a part of the model, is the user's. It is in
     # the way unless it has the very content that would be written.
     others = (name for name in (*staged, *PARTS) if name not in own and name not in update.obsolete)
@@ -243,19 +221,20 @@ def spare_users_files(folder: Path, update: FolderUpdate) -> None:
         kept = {name: sha256 for name, sha256 in left.items() if _may_stay(name, staged)}
     update.obsolete.extend(left.keys() - kept.keys())
     for model, names in list_inner_models(folder).items():  # `save_model` has copied them out
-        update.obsolete.extend(f"{INNER_CLIENTS}/{model.name}/{name}" for name in names)
+        update.obsolete.extend(f"{model.relative_to(folder).as_posix()}/{name}" for name in {*names, RECORD_FILE})
     _write_record(update.staged, staged | kept)
 
 
 def _may_stay(name: str, staged: Collection[str]) -> bool:
     """Return whether a file stays when the same model is saved again.
 
-    One from a trainer's `export` does not, because that code may change while the weights stay. Nor does one about
-    clients: a client that keeps the shared model has the same model in a folder that says whose it is.
+    One from a trainer's `export` does not, because that code may change while the weights stay. Nor does the one about
+    a client: a client that keeps the shared model has the same model in a folder that says whose it is.
     """
-    is_exported = name in (*ONNX_FILES, EXPORTED_FILE) or EXPORT_FOLDER in Path(name).parts[:-1]
-    is_about_clients = name == keys.CLIENT_FILE or describes_clients(name)
-    return not is_about_clients and not (is_exported and keys.TRAINER_FILE in staged)
+    is_exported = name in ONNX_FILES or EXPORT_FOLDER in Path(name).parts[:-1]
+    if name == keys.CLIENT_FILE or saved_models.is_outdated(name):
+        return False
+    return not (is_exported and keys.TRAINER_FILE in staged)
 
 
 def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:
@@ -266,31 +245,6 @@ def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:
             f"{folder} has {listed(present)}, which Edgetrain has not written, or which you have changed since: "
             "move that away, or choose another folder"
         )
-
-
-def _guess_earlier_record(folder: Path) -> dict[str, str]:
-    """Return the files of a model that an earlier release has written, by its manifest, or else by their names."""
-    if read_task_name(folder) is None:
-        return {}
-    names = [*PARTS, EXPORTED_FILE, *(f"{EXPORT_FOLDER}/{name}" for name in _list_earlier_export(folder))]
-    if (folder / keys.ONNX_SPEC_FILE).is_file():
-        names += ONNX_FILES
-    manifest = _parse(folder / keys.MANIFEST_FILE, Manifest)
-    entries = () if manifest is None else manifest.files
-    # The manifest's checksums win, so that a listed file which the user has changed does not count as own.
-    return _hash_present(folder, names) | {one.name: one.sha256 for one in entries if Path(one.name).name == one.name}
-
-
-def _list_earlier_export(folder: Path) -> list[str]:
-    """Return the files in the subfolder `export` that an earlier release has listed as its own."""
-    listing = folder / EXPORTED_FILE
-    if not listing.is_file():
-        return []
-    try:
-        names = set(json.loads(listing.read_bytes()))
-    except (ValueError, TypeError) as error:
-        raise UsageError(f"{listing} is not the list of an earlier export: choose another folder") from error
-    return [name for name in list_files(folder / EXPORT_FOLDER) if name in names]
 
 
 def _parse(file: Path, kind: type[Record]) -> Record | None:

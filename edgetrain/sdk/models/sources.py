@@ -27,17 +27,16 @@ from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import encode
+from edgetrain.migrations.folders import saved_models
 from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
 from edgetrain.sdk.models.folder_checks import make_changed_error
 from edgetrain.sdk.models.model_source import ClientModel, ModelSource
-from edgetrain.sdk.models.registry import find_model, stage_version  # noqa: F401 (earlier applications import them here)
+from edgetrain.sdk.models.registry import stage_version
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
     EXPORT_FOLDER,
-    INNER_CLIENTS,
     ONNX_FILES,
     PARTS,
-    describes_clients,
     find_own_files,
     find_version_folder,
     read_checksums,
@@ -183,7 +182,6 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
     Raises:
         UsageError: the folder has no model.
     """
-    # This is `folder` itself, except for some simulations of earlier releases, whose model is below `BUCKET`.
     version = find_version_folder(folder)
     task = None if typed is None else partial(session.task, typed)
     name = read_task_name(version)
@@ -219,15 +217,10 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
     # usually the user's. But a changed part of the model itself (`PARTS`) is listed, too, so that the caller refuses
     # it. None as a checksum means that the file is not checked.
     checksums: dict[str, str | None] = {
-        name: sha256 for name, sha256 in find_own_files(folder).items() if not describes_clients(name)
+        name: sha256 for name, sha256 in find_own_files(folder).items() if not saved_models.is_inner(name)
     }
     checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
-    # If a personal model lies inside its simulation's folder, that has the architecture.
-    shared = folder.resolve().parent.parent if folder.resolve().parent.name == INNER_CLIENTS else None
-    if shared is not None and (folder / keys.CLIENT_FILE).is_file():  # only the simulation's folder has a record of it
-        files.setdefault(keys.CLIENT_FILE, (folder / keys.CLIENT_FILE, None))
-    architectures = [] if shared is None else [shared / keys.ARCHITECTURE_FILE]
     if (manifest := read_folder_manifest(version)) is not None:
         if any(Path(entry.name).name != entry.name for entry in manifest.files):
             raise UsageError(f"{version / keys.MANIFEST_FILE} names a file in another folder: save the model again")
@@ -237,10 +230,4 @@ def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str 
         # checksum as its name.
         named = Path(BUCKET, keys.trainer_file(manifest.task, "any")).parent
         files |= {f"{named}/{name}": (folder / named / name, name) for name in list_files(folder / named)}
-    # Unless the model's own files include an architecture, the first one is taken: the simulation's, or else one that
-    # is stored with a program.
-    for bucket in filter(None, (folder, shared)):
-        architectures += bucket.glob(f"{BUCKET}/{keys.program_file('*', '*', keys.ARCHITECTURE_FILE)}")
-    for file in filter(Path.is_file, architectures):
-        files.setdefault(keys.ARCHITECTURE_FILE, (file, None))
-    return files
+    return {name: (file, None) for name, file in saved_models.list_unrecorded_files(folder).items()} | files

@@ -111,7 +111,7 @@ class StagedModel:
             return architectures.build_from_architecture(architecture, self.spec, self.weights, self.frozen)
         if (self.folder / keys.KERAS_FILE).is_file():
             return architectures.load_keras_file(self.folder / keys.KERAS_FILE, self.spec, self.frozen)
-        raise architectures.NeedsCode("an earlier release has stored it without its architecture")
+        raise architectures.NeedsCode("it is stored without its architecture")
 
     def _read_needed(self, name: str) -> bytes:
         if (body := self.read(name)) is None:

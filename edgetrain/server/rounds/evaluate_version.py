@@ -28,7 +28,7 @@ from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation, find_quality
-from edgetrain.models.evaluation.verdicts import is_private, read_published_result
+from edgetrain.models.evaluation.verdicts import read_published_result
 from edgetrain.models.evaluation.worsening import judge_worsening
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.models.runtime.metrics.evaluation import detections_in

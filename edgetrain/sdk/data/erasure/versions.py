@@ -89,7 +89,7 @@ def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher
     # its manifest is simply rewritten.
     if models.find(key(keys.DELETED_FILE)) and not models.find(key(keys.ARCHIVE_FILE)):
         delete_prefix(models, key(keys.GOLDEN_FILE))
-        body = manifest.model_copy(update={"golden": None}).model_dump_json().encode()
+        body = manifest.model_copy(update={"golden": None}).replace_files_in(models.get(key(keys.MANIFEST_FILE)))
         if manifest.golden is not None:
             models.put(key(keys.MANIFEST_FILE), body, content_type=JSON)
         return manifest.golden is not None
