@@ -34,6 +34,7 @@ from edgetrain.contracts import (
     FailRunRequest,
     FileEntry,
     InviteDevicesRequest,
+    Lineage,
     Manifest,
     PromoteResultRequest,
     PublishModelRequest,
@@ -472,8 +473,8 @@ def begin_with_a_version(watched: Watched) -> None:
         patch("edgetrain.server.state.base_weights.read_record", return_value=frozen),
         patch("edgetrain.server.state.base_weights.compute_features", lambda _, __, x: x),
     ):
-        plan_stored_carry(models, base.model_copy(update={"lineage": {}}), "p1")
-    private = base.model_copy(update={"version": 99, "lineage": {"epsilon": 1}})
+        plan_stored_carry(models, base.model_copy(update={"lineage": Lineage()}), "p1")
+    private = base.model_copy(update={"version": 99, "lineage": Lineage(epsilon=1)})
     with watched.calls.of("StartRun"):  # as for a forced measurement
         apply_lapse(private, models.get)
         record_lapse(models, private, "it was measured")

@@ -140,9 +140,10 @@ def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]
 
 def _derive_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of an epsilon whose origins are not recorded, as far as its data show them."""
-    facts = index and DataFacts(
-        has_clients_classes(index), index.source.get("kind") in MAY_DEFINE_A_TASK, has_public_test(index)
-    )
+    facts = None
+    if index is not None:
+        may_define_task = index.source.get("kind") in MAY_DEFINE_A_TASK
+        facts = DataFacts(has_clients_classes(index), may_define_task, has_public_test(index))
     derived = derive_conditions(facts, base_version, public_task=TASK["public"], public_test=METRICS["public"])
     return tuple(map(PrivacyCondition.model_validate, derived))
 

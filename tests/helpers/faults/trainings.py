@@ -152,7 +152,7 @@ class Trainings(Playing[Published]):
         document = read_training(self._trainings, play_id)
         key = keys.model_file(document.task, document.version or 0, keys.MANIFEST_FILE)
         manifest, digest = read_digested(self._federation.models, key, Manifest)
-        require(manifest.lineage["training_id"] == play_id, f"version {manifest.version} is of {manifest.lineage}")
+        require(manifest.lineage.training_id == play_id, f"version {manifest.version} is of {manifest.lineage}")
         files = {file.name: sha256(self._federation.models.get(file.key)) for file in manifest.files}
         require(files == {file.name: file.sha256 for file in manifest.files}, f"{key} names other files")
         pointer = self._pointer(document.task)

@@ -61,8 +61,8 @@ def test_a_good_model_becomes_the_live_version(cloud, live):
     assert [line.split()[0] for line in printed if line.startswith("epoch=")] == [f"epoch={n}" for n in range(1, 7)]
     assert len(document.history) == 6
     manifest = find_model(cloud.federation, TASK, document.version)
-    assert manifest.lineage["training_id"] == "central-live"
-    assert manifest.lineage["dataset_id"] == document.dataset_id
+    assert manifest.lineage.training_id == "central-live"
+    assert manifest.lineage.dataset_id == document.dataset_id
     assert {"frozen_inference_graph.pb", "model.keras", "model.tar.gz", "model.tflite", "weights.safetensors"} <= {
         entry.name for entry in manifest.files
     }
@@ -75,7 +75,7 @@ def test_a_worse_model_is_registered_and_the_live_one_stays(cloud, trainings, li
     assert document.live_version == live[0].version
     assert document.metrics["accuracy"] < document.live_metrics["accuracy"]
     assert f"for version {live[0].version}: worse. To promote it" in document.why
-    assert find_model(cloud.federation, TASK, document.version).lineage["architecture"] == "central"
+    assert find_model(cloud.federation, TASK, document.version).lineage.architecture == "central"
     assert pointer(cloud) == live[0].version
 
 

@@ -89,7 +89,7 @@ def test_a_run_promotes_its_result_unless_it_is_worse(cloud: Cloud, player: Play
 
     def promotion(**client: float) -> tuple[int, RunPromotion | None]:
         manifest = published(player, tmp_path, promote=True, client=client)
-        return manifest.version, player.federation.state_table.run(manifest.lineage["run_id"]).promotion
+        return manifest.version, player.federation.state_table.run(manifest.lineage.run_id).promotion
 
     try:
         version, first = promotion()

@@ -118,7 +118,7 @@ def test_the_last_model_is_published_with_its_checksums(player: Player, run: Run
     for entry in manifest.files:
         body = player.federation.models.get(entry.key)
         assert (len(body), hashlib.sha256(body).hexdigest()) == (entry.size, entry.sha256)
-    assert manifest.lineage["run_id"] == "whole"
+    assert manifest.lineage.run_id == "whole"
     assert manifest.metrics == run.rounds[-1].metrics
 
 
@@ -205,7 +205,7 @@ def test_two_executions_of_one_run_make_one_run(player: Player) -> None:
     assert {player.wait(arn).status for arn in arns} == {"SUCCEEDED"}
     document = player.document("twice")
     assert len(document.rounds) == 2
-    versions = [model.lineage.get("run_id") for model in _models(player)]
+    versions = [model.lineage.run_id for model in _models(player)]
     assert versions.count("twice") == 1
 
 

@@ -69,7 +69,7 @@ def test_it_is_imported_with_what_it_has_trained_on(work):
     session = Session(lambda: None, Notes([].append))
     session.federation = wrap_as_federation(folder_stores(Path("cloud"), MemoryStateTable()))
     assert Models(session).import_pretrained("job").version == 1
-    assert find_model(session.federation, "pumps", 1).lineage["has_example_hashes"]
+    assert find_model(session.federation, "pumps", 1).lineage.has_example_hashes
 
 
 def test_a_changed_file_is_refused(work):

@@ -86,7 +86,7 @@ def test_a_simulation_names_only_the_means(edgetrain_, tmp_path: Path) -> None:
     report = (out / "report.html").read_text()
     assert ("Largest error (mean over clients)" in report, "R² (mean" in report, "R²" in report) == (True, False, True)
     (manifest,) = (out / "models").rglob(keys.MANIFEST_FILE)
-    assert Manifest.model_validate_json(manifest.read_bytes()).client_means == ("loss", "largest_error")
+    assert Manifest.model_validate_json(manifest.read_bytes()).lineage.client_means == ("loss", "largest_error")
 
     data = {"data": tmp_path / "data", "rounds": 1, "progress": False}
     assert "(loss, largest_error: means over clients)" in repr(edgetrain.simulate(file, **data))

@@ -83,7 +83,7 @@ def test_a_folder_of_an_earlier_release_names_its_remedy_or_uses_its_keras_file(
     result.save("kept", "keras")
     for name in (keys.ARCHITECTURE_FILE, RECORD_FILE):
         Path("kept", name).unlink()
-    with pytest.raises(UsageError, match=r"an earlier release has stored it without its architecture: name its file"):
+    with pytest.raises(UsageError, match=r"it is stored without its architecture: name its file"):
         edgetrain.export("kept", format="onnx")
     loaded = architectures.load_keras_file(Path("kept", keys.KERAS_FILE), result._spec, result._frozen)
     np.testing.assert_allclose(loaded(X), result.predict(X).values, atol=1e-5)

@@ -16,7 +16,7 @@ from edgetrain import keys
 from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import Manifest
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, UsageError
-from edgetrain.models.evaluation.verdicts import SIMULATED, UNCHARGED, is_private
+from edgetrain.models.evaluation.verdicts import SIMULATED, UNCHARGED
 from edgetrain.sdk.models import saving
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import describe_local_files, find_model
@@ -215,11 +215,11 @@ def test_the_commands_import_a_folder_and_tell_it_from_its_task(first, second, e
 
 def test_a_simulations_epsilon_is_not_taken_for_the_deployments(first, models):
     lineage = Manifest.model_validate_json((first.save("kept") / keys.MANIFEST_FILE).read_bytes()).lineage
-    change_manifest(Path("kept"), lineage=lineage | {"epsilon": 2.0, "delta": 1e-5, "privacy": {}})
+    change_manifest(Path("kept"), lineage=lineage.model_copy(update={"epsilon": 2.0, "delta": 1e-5}))
     assert UNCHARGED in models.import_pretrained("kept").verdict.summary
     federation = models._session.federation
     manifest = find_model(federation, "wear")
-    assert (is_private(manifest), manifest.lineage["simulated_privacy"]) == (False, {"epsilon": 2.0, "delta": 1e-5})
+    assert (manifest.lineage.is_private, manifest.lineage.simulated_privacy.for_clients) == (False, (2.0, 1e-5))
     federation.state_table.change_privacy_budget("wear", lambda budget: budget.model_copy(update={"epsilon": 1.0}))
     with pytest.raises(InvalidRunInput, match="have a privacy budget"):
         models.import_pretrained("kept")

@@ -6,7 +6,7 @@ import pytest
 
 import edgetrain.sdk.cloud.federation
 from edgetrain import keys
-from edgetrain.contracts import DetectorSpec
+from edgetrain.contracts import DetectorSpec, Lineage
 from edgetrain.sdk.cloud import setup
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.data.importing import _note_pretrained_coco
@@ -51,7 +51,9 @@ def read_live(federation, task):
 
 
 def publish_own(federation, task, version):
-    manifest = find_model(federation, "objects", 1).model_copy(update={"task": task, "version": version, "lineage": {}})
+    manifest = find_model(federation, "objects", 1).model_copy(
+        update={"task": task, "version": version, "lineage": Lineage()}
+    )
     federation.models.put(keys.model_file(task, version, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
     return manifest
 

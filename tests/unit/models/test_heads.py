@@ -10,8 +10,7 @@ from scipy.special import expit, softmax
 from sklearn.metrics import accuracy_score, f1_score, mean_absolute_error, roc_auc_score
 
 import edgetrain
-from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.contracts.assessment import ASSESSMENT, Assessment
+from edgetrain.contracts import ClientSettings, Lineage, TaskSpec, TensorSpec
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.datasets.tables.frames import convert_labels
@@ -167,9 +166,8 @@ def test_each_head_has_its_metrics_also_from_the_sum_of_tallies():
 
 def test_each_head_is_judged_against_its_own_constant_answer():
     found = assess_answers(SPEC, {}, ROWS, OUTPUTS)
-    lineage = found.to_lineage()
-    assert "heads" not in lineage[ASSESSMENT]  # earlier releases would refuse it
-    verdict = verdict_of({"loss": 1.0}, Assessment.from_lineage(lineage), is_federated=True)
+    lineage = Lineage.model_validate_json(Lineage().with_results(found).model_dump_json())
+    verdict = verdict_of({"loss": 1.0}, lineage.results, is_federated=True)
     assert {name: head.is_poor for name, head in verdict.heads.items()} == {
         "urgent": False,
         "team": False,

@@ -21,10 +21,10 @@ def test_a_difference_that_was_measured_anew_may_be_chance(tmp_path, monkeypatch
             "version": 2,
             "metrics": {"accuracy": 0.926},
             "files": (stored.files[0].model_copy(update={"name": keys.MODEL_FILE}),),
-            "lineage": stored.lineage | found.to_lineage(),
+            "lineage": stored.lineage.with_results(found),
         }
     )
-    old = stored.model_copy(update={"lineage": stored.lineage | {"dataset_id": "earlier"}})
+    old = stored.model_copy(update={"lineage": stored.lineage.model_copy(update={"dataset_id": "earlier"})})
     results = (VersionResult(new.metrics), VersionResult({"accuracy": other}))
     monkeypatch.setattr("edgetrain.server.comparison.on_test_set.measure_both", lambda *_: results)
     comparison = compare_on_same_data(federation, new, old, pytest.fail)

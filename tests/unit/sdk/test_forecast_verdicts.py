@@ -8,7 +8,7 @@ from edgetrain import keys
 from edgetrain.common.intervals import SKEW
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.durations import MONTH
-from edgetrain.contracts import Manifest, TensorSpec
+from edgetrain.contracts import Lineage, Manifest, TensorSpec
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.from_options import choose_source
@@ -130,7 +130,7 @@ def test_the_report_plots_the_last_week_of_one_client_also_from_a_sample(tmp_pat
     assert found.timeline.answers == pytest.approx(READINGS[-169:-1])
     assert (found.timeline.times[48], found.timeline.unit) == (2, "days")
     assert "The latest forecasts of a" in how_good(verdict_of({}, found, is_federated=True))
-    assert "timeline" not in str(found.to_lineage())
+    assert "timeline" not in Lineage().with_results(found).model_dump_json()
 
 
 @pytest.mark.parametrize(("share", "known"), [(0.2, []), (0.5, [None])])

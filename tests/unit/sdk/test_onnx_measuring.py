@@ -11,6 +11,7 @@ from PIL import Image
 import edgetrain
 from edgetrain import keys
 from edgetrain.clients.device.models import _failure
+from edgetrain.contracts import Lineage
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.onnx_checks import UNMEASURED, read_onnx_check
@@ -123,7 +124,7 @@ def test_a_read_with_its_own_split_is_measured_but_not_in_private(tmp_path):
     result, said = simulate(tmp_path, source, write_images(tmp_path))
     assert f"{DIFFERS}: on the same 80 examples" in said
     federation = (session := session_of(tmp_path, notes := [])).federation
-    private = find_model(federation, "toy").model_copy(update={"lineage": {"epsilon": 1.0}})
+    private = find_model(federation, "toy").model_copy(update={"lineage": Lineage(epsilon=1.0)})
     exporter = open_exporter(session, private, f"{tmp_path}/toy.py")
     weights = result.weights
     assert measure_on_test_set(federation, private, exporter, lambda: exporter.export_onnx(weights), weights) is None

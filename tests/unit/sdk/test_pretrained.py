@@ -25,7 +25,7 @@ def test_it_becomes_version_1_with_its_licence(federation):
     manifest = read_record(federation.models, MANIFEST, Manifest)
     assert (result.version, result.imported, result.manifest_key, result.licence) == (1, True, MANIFEST, "Apache-2.0")
     assert (manifest.task, manifest.version, manifest.created_at) == ("objects", 1, "1970-01-01T00:00:00.000+00:00")
-    assert manifest.lineage["licence"] == "Apache-2.0"
+    assert manifest.lineage.licence == "Apache-2.0"
     stored = {file.name: federation.models.get(file.key) for file in manifest.files}
     assert stored == {**FILES, keys.GOLDEN_FILE: objects.golden_image()}
     assert manifest.golden == objects.GOLDEN
@@ -67,7 +67,7 @@ def test_other_bytes_are_stored(federation):
 
 
 def test_the_lineage_names_the_package():
-    assert objects.LINEAGE["source"] == "npm:@mediapipe/objectron@0.4.1675468480"
+    assert objects.LINEAGE.source == "npm:@mediapipe/objectron@0.4.1675468480"
 
 
 LARGE = {**FILES, keys.MODEL_FILE: b"large model"}

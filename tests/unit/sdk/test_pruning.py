@@ -14,6 +14,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import (
     FileEntry,
+    Lineage,
     Manifest,
     PublishModelRequest,
     RunRecord,
@@ -265,7 +266,7 @@ def test_a_version_that_stays_keeps_the_own_models_of_its_clients():
 def test_an_erasure_reaches_the_manifest_of_a_deleted_version():
     federation, _, _ = trained_twice(import_rows)
     old = find_model(federation, "digits", 1).model_copy(
-        update={"golden": pretrained.objects.GOLDEN, "lineage": {"training_id": "t"}}
+        update={"golden": pretrained.objects.GOLDEN, "lineage": Lineage(training_id="t")}
     )
     federation.models.put(key := keys.model_file("digits", 1, keys.MANIFEST_FILE), old.model_dump_json().encode())
     pruned(federation)

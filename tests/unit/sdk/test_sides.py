@@ -14,7 +14,7 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, TaskOrigin, TensorSpec
+from edgetrain.contracts import TABLE_COLUMNS, Lineage, Manifest, TaskOrigin, TensorSpec
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.from_options import choose_source, with_test_clients
@@ -266,7 +266,7 @@ def test_an_evaluation_on_files_leaves_out_what_the_version_and_its_base_were_tr
     assert select_new(federation, first, X[:300]) == [*range(100, 300)]
     assert select_new(federation, second, X[:300]) == [*range(200, 300)]
     assert select_new(federation, second, X[400:600]) == [*range(200)]
-    assert select_new(federation, first.model_copy(update={"lineage": {}}), X[:100]) is None
+    assert select_new(federation, first.model_copy(update={"lineage": Lineage()}), X[:100]) is None
     with pytest.raises(UsageError, match="trained on 200 of these 220 examples"):
         select_new(federation, second, X[:220])
 

@@ -94,7 +94,7 @@ def test_its_published_figure_does_not_speak_against_a_later_version(cloud):
     cloud.import_data("first.csv", 0)
     cloud.import_model("trial")
     live = find_model(cloud.federation, "crop", 1)
-    lineage = {**live.lineage, "dataset_id": read_index(cloud.federation.data, "crop").dataset_id}
+    lineage = live.lineage.model_copy(update={"dataset_id": read_index(cloud.federation.data, "crop").dataset_id})
     worse = {name: 10 * value for name, value in live.metrics.items()}
     later = live.model_copy(update={"version": 2, "lineage": lineage, "metrics": worse})
     comparison = compare_on_same_data(cloud.federation, later, live, cloud.notes.append)

@@ -113,7 +113,7 @@ def test_the_published_file_is_small_loses_nothing_and_has_its_notice_and_thresh
     last = EvaluatedRound.model_validate_json((folder / "runs" / keys.evaluated_round(run.run_id, 20)).read_bytes())
     assert DetectorSpec.model_validate_json((version / keys.DETECTOR_FILE).read_bytes()).min_score == last.min_score
     manifest = Manifest.model_validate_json((version / keys.MANIFEST_FILE).read_bytes())
-    assert last.min_score <= manifest.lineage["doubt_score"] == last.doubt_score
+    assert last.min_score <= manifest.lineage.doubt_score == last.doubt_score
     before = EvaluatedRound.model_validate_json((folder / "runs" / keys.evaluated_round(run.run_id, 19)).read_bytes())
     assert before.min_score is None
 

@@ -18,7 +18,7 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import Lineage, Manifest
 from edgetrain.errors import UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Text
@@ -280,7 +280,7 @@ def test_a_roll_out_says_what_it_discloses(cloud):
     manifest = cloud.publish(1)
     assert cloud.rollouts.roll_out(manifest, 100).notice is None
     for lineage, words in [({"sites": "a,b"}, "no epsilon"), ({"epsilon": 2.5, "delta": 1e-5}, "epsilon 2.5")]:
-        notice = cloud.rollouts.roll_out(manifest.model_copy(update={"lineage": lineage}), 100).notice
+        notice = cloud.rollouts.roll_out(manifest.model_copy(update={"lineage": Lineage(**lineage)}), 100).notice
         assert "the whole model" in notice
         assert words in notice
 

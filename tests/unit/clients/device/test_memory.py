@@ -5,12 +5,12 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.clients.device import models
 from edgetrain.common.memory import usable_memory
-from edgetrain.contracts.detectors import DEVICE_MEMORY
+from edgetrain.contracts import Lineage
 from tests.helpers.fakes.devices import Deployment
 
 
 def roll_out_large(cloud: Deployment, version: int) -> None:
-    manifest = cloud.publish(version).model_copy(update={"lineage": {DEVICE_MEMORY: 1024}})
+    manifest = cloud.publish(version).model_copy(update={"lineage": Lineage(device_memory_mb=1024)})
     cloud.versions.put(keys.model_file("objects", version, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
     cloud.rollouts.roll_out(manifest, 100)
 

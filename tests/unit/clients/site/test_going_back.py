@@ -46,7 +46,7 @@ def test_after_a_steady_decline_sites_make_their_own_models_from_the_published_o
     monkeypatch.setattr(worker, "train_site_alone", lambda *_, **__: None)
     monkeypatch.setattr(worker, "make_site_model", lambda *args, **_: given.append(weights.encode(args[4])))
     manifest = play(operator, [0.05 * number for number in range(18)], personal=True, secure_aggregation=is_masked)
-    number = manifest.lineage["round"]
+    number = manifest.lineage.round
     assert number < 6
     assert given == [weights.encode(weights.decode(operator.model(number)))] * 3
     assert f"This is round {number} of 18, because the model later became steadily worse" in str(

@@ -116,7 +116,7 @@ def test_an_earlier_site_takes_part_and_is_named_as_the_cause_of_a_mere_accuracy
     exact = np.mean(ToyProgram().infer(model, x).argmax(1) == y)
     assert reported.metrics == {"accuracy": pytest.approx(exact, abs=6 * reported.deviation)}
     assert (reported.sites, reported.private_results.calibration) == (tuple(SITES), None)
-    assert reported.private_results.earlier_sites == ("south",)
+    assert reported.private_results.sites_without_histogram == ("south",)
 
 
 def test_numbers_get_their_error_and_a_site_that_sends_none_pays_nothing(operator: Operator, tested, monkeypatch):

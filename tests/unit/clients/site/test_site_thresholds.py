@@ -11,7 +11,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.clients.device import api
 from edgetrain.clients.site.worker import Worker
-from edgetrain.contracts import ClosedRound, Manifest, ReportedRound, RoundRequest, ServedPointer
+from edgetrain.contracts import ClosedRound, Lineage, Manifest, ReportedRound, RoundRequest, ServedPointer
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.federated import weights
 from edgetrain.server.history.reading import read_facts
@@ -118,7 +118,7 @@ def test_sites_measure_with_the_thresholds_that_go_live_during_a_run(operator: O
     publish(operator, (0.8, 0.2))
     models = operator.stores.models
     key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
-    chosen = read_record(models, key, Manifest).model_copy(update={"lineage": {"task_thresholds": {}}})
+    chosen = read_record(models, key, Manifest).model_copy(update={"lineage": Lineage(task_thresholds={})})
     models.put(key, chosen.model_dump_json().encode())
     operator.begin(rounds=2)
     for number in (1, 2):

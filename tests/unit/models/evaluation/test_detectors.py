@@ -6,7 +6,7 @@ from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
 from edgetrain.common.text.figures import format_percent
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import Lineage, Manifest
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import SHOWN, findings_in, spread_rows, worst_images
@@ -188,7 +188,7 @@ def test_a_version_without_counts_is_judged_by_its_metrics():
 
 
 def test_a_lineage_has_no_classes_and_gives_the_same_words():
-    lineage = AQUARIUM.to_lineage()
+    lineage = Lineage().with_results(AQUARIUM)
     assert "fish" in AQUARIUM.model_dump_json()
     assert "fish" not in str(lineage)
     assert verdict_on(version({}, lineage)).sentences() == said(AQUARIUM).sentences()

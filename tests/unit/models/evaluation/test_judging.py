@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.contracts import Manifest, MetricSpread
+from edgetrain.contracts import Lineage, Manifest, MetricSpread
 from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.metrics import MAE
 from edgetrain.contracts.results import add_caveats
@@ -26,8 +26,8 @@ def assess(found_faults: int, false_alarms: int) -> tuple[dict, Assessment]:
     return metrics, found.model_copy(update={"miscalibration": None})  # these logits are no probabilities
 
 
-def version(number: int, metrics: dict, **lineage) -> Manifest:
-    lineage = {"architecture": "federated", "dataset_id": "d1", **lineage}
+def version(number: int, metrics: dict, results=None, **entries) -> Manifest:
+    lineage = Lineage(**{"architecture": "federated", "dataset_id": "d1", **entries}).with_results(results)
     return Manifest(task="toy", version=number, created_at="now", files=(), metrics=metrics, lineage=lineage)
 
 
@@ -47,7 +47,7 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
         "or try more rounds "
         "(`--rounds`) or another `--learning-rate`.",
     ]
-    assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()
+    assert verdict_on(version(1, metrics, results=found)).sentences() == verdict.sentences()
 
 
 @pytest.mark.parametrize(
@@ -144,9 +144,7 @@ def test_versions_are_compared_by_their_first_metric(metric, new, old, words):
 )
 def test_a_difference_within_the_confidence_interval_may_be_chance(other, words, may_be_chance):
     found = Assessment(metric="accuracy", examples=2206, intervals={"accuracy": (0.914, 0.936)})
-    comparison = compare_versions(
-        version(2, {"accuracy": 0.926}, **found.to_lineage()), version(1, {"accuracy": other})
-    )
+    comparison = compare_versions(version(2, {"accuracy": 0.926}, results=found), version(1, {"accuracy": other}))
     doubt = "The difference may be chance: version 2's accuracy is 91.4 to 93.6 % with 95 % confidence."
     assert comparison.summary.startswith(f"Version 2 {words}")
     assert (doubt in comparison.summary, comparison.is_worse) == (may_be_chance, "worse" in words)
@@ -159,7 +157,7 @@ def test_a_difference_within_the_confidence_interval_may_be_chance(other, words,
         {"test_part": "half"},
         {"epsilon": 3.0},
         {"sites": "a,b"},
-        Assessment(metric="accuracy", examples=9, tested_by="devices").to_lineage(),
+        {"results": Assessment(metric="accuracy", examples=9, tested_by="devices")},
     ],
 )
 def test_results_on_other_examples_are_called_so(lineage):
@@ -203,9 +201,9 @@ def test_two_evaluations_say_if_their_difference_may_be_chance(other_alarms, wor
 def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live():
     metrics, found = assess(20, 0)
     assert "caveats" not in found.model_dump_json()
-    assert warn_about(version(1, metrics, **found.to_lineage())) is None
+    assert warn_about(version(1, metrics, results=found)) is None
     caveat = "3 test examples were trained on."
-    published = version(1, metrics, **add_caveats(found, [caveat, caveat]).to_lineage())
+    published = version(1, metrics, add_caveats(found, [caveat, caveat]))
     assert verdict_on(published).caveats == (caveat,)
     assert verdict_on(published).summary.endswith(f". {caveat}")
     assert warn_about(published) == f"Warning: its figures may not hold for new examples. {caveat}"
@@ -215,7 +213,7 @@ def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live(
 @pytest.mark.parametrize(("learner", "options"), [("trees", 1), ("linear", 0)])
 def test_advice_names_no_option_that_a_learner_refuses(learner, options):
     metrics, found = assess(0, 0)
-    verdict = verdict_on(version(1, metrics, learner=learner, **found.to_lineage()))
+    verdict = verdict_on(version(1, metrics, learner=learner, results=found))
     verdict = add_history(verdict, [Measured({"accuracy": 1.0}), Measured(metrics)], {}, has_learner=True)
     text = " ".join(verdict.sentences())
     assert (text.count("`--"), text.count("`--rounds`"), "was better" in text) == (options, options, True)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from sklearn import metrics as sk
 
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
+from edgetrain.contracts import TABLE_COLUMNS, Lineage, Manifest, TensorSpec
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -37,7 +37,9 @@ def judge(answers, metric="mae", *, more_columns=(), rows=slice(None), truth=TRU
     metrics = {metric: score(truth[rows], answers[rows])}
     found = assess_answers(SPEC.model_copy(update=changes), metrics, truth[rows], answers[rows], x=x[rows])
     return verdict_on(
-        Manifest(task="toy", version=1, created_at="now", files=(), metrics=metrics, lineage=found.to_lineage())
+        Manifest(
+            task="toy", version=1, created_at="now", files=(), metrics=metrics, lineage=Lineage().with_results(found)
+        )
     )
 
 
@@ -90,6 +92,6 @@ def test_a_private_run_publishes_no_naive_answer_even_on_a_public_test_set(monke
     monkeypatch.setattr(evaluate_model, "assess_on", lambda *_: judge(TRUTH + 1.5).assessment)
     federation = world()
     put_program(federation.stores)
-    assessment = published(federation, "run", privacy=privacy).lineage["assessment"]
+    assessment = published(federation, "run", privacy=privacy).lineage.assessment.model_dump()
     assert "baseline" in assessment
     assert ("naive" in assessment) == (privacy is None)

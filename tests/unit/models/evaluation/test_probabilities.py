@@ -10,9 +10,8 @@ from sklearn.metrics import confusion_matrix, precision_score
 
 from edgetrain import limits
 from edgetrain.common.text.class_settings import parse_thresholds
-from edgetrain.contracts import Manifest
-from edgetrain.contracts.assessment import ASSESSMENT, Assessment
-from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage
+from edgetrain.contracts import Lineage, Manifest
+from edgetrain.models.evaluation.kept_thresholds import record_thresholds
 from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
 from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.assessing import assess_answers
@@ -80,13 +79,12 @@ def test_a_table_shows_no_group_of_few_examples():
     assert assess_answers(PUMPS, {}, *draw([0.5, 0.5], 15)).trades == ()
 
 
-def test_a_lineage_stays_small_and_readable_for_earlier_releases_and_gives_the_same_verdict():
+def test_a_lineage_stays_small_and_gives_the_same_verdict():
     shares = np.array([0.5, *[0.5 / 199] * 199])
     spec = name_classes(200).with_thresholds(tuple(shares))
     verdict = judge(spec, *draw(shares, 4000))
-    lineage = verdict.assessment.to_lineage() | make_threshold_lineage(spec, None)
-    assert (len(lineage["probabilities"]["trades"]), len(lineage["thresholds"])) == (5, 30)
-    assert lineage[ASSESSMENT].keys().isdisjoint({"thresholds", "trades", "miscalibration"})
+    lineage = record_thresholds(Lineage(), spec, None).with_results(verdict.assessment)
+    assert (len(lineage.assessment.trades), len(lineage.thresholds)) == (5, 30)
     manifest = Manifest(task="toy", version=1, created_at="now", files=(), metrics={}, lineage=lineage)
     stored = verdict_on(Manifest.model_validate_json(manifest.model_dump_json()))
     assert (stored.assessment.trades, stored.remarks) == (verdict.assessment.trades, verdict.remarks)
@@ -169,7 +167,7 @@ def test_differences_between_whole_clients_are_no_evidence():
 
 
 def test_an_assessment_of_an_earlier_release_opens_without_any_of_this():
-    found = Assessment.from_lineage({ASSESSMENT: {"metric": "accuracy", "examples": 40}})
+    found = Lineage(assessment={"metric": "accuracy", "examples": 40}).results
     assert (found.thresholds, found.trades, found.miscalibration) == ({}, (), None)
 
 

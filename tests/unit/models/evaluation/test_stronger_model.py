@@ -5,7 +5,7 @@ import re
 import numpy as np
 import pytest
 
-from edgetrain.contracts import Manifest, TensorSpec
+from edgetrain.contracts import Lineage, Manifest, TensorSpec
 from edgetrain.models.evaluation.stronger_model import CLASSIFIERS, DETECTORS
 from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
 from edgetrain.models.runtime.metrics.assessing import assess_answers
@@ -39,7 +39,7 @@ def judge_classifier(model="efficientnet", shape=(224, 224, 3), right=83, **line
     truth = np.arange(100) % 2
     metrics = {"accuracy": right / 100}
     found = assess_answers(spec, metrics, truth, np.eye(2, dtype="f4")[truth ^ (np.arange(100) >= right)])
-    lineage |= found.to_lineage()
+    lineage = Lineage(**lineage).with_results(found)
     return verdict_on(Manifest(task="toy", version=1, created_at="", files=(), metrics=metrics, lineage=lineage))
 
 

@@ -9,7 +9,7 @@ import pytest
 from sklearn import metrics
 
 from edgetrain import limits
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import Lineage, TaskSpec
 from edgetrain.contracts.private_results import Calibration, PrivateResults, ProbabilityGroup
 from edgetrain.federated.privacy.noisy_scores import MAX_COUNTED_CLASSES, find_noisy_score
 from edgetrain.models.evaluation.assessments import TOO_NOISY
@@ -222,7 +222,8 @@ def test_a_verdict_warns_of_risks_that_are_too_low_and_survives_the_lineage():
     assert lowest.probability < lowest.interval[0]
     assert verdict.warning in verdict.sentences()
     assert verdict.remarks[-1].startswith(FINDINGS["off"])
-    assert PrivateResults.from_lineage(found.details.to_lineage()) == found.details
+    stored = Lineage().with_private_results(found.details).model_dump_json()
+    assert Lineage.model_validate_json(stored).private_results == found.details
 
 
 @pytest.mark.parametrize(("interval", "sentence"), [((0.1, 0.3), FINDINGS["unknown"]), ((0, 0.065), MAY_BE_OFF)])

@@ -6,7 +6,7 @@ from scipy.special import softmax
 from sklearn import metrics as sk
 from sklearn.dummy import DummyClassifier, DummyRegressor
 
-from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, Lineage, TensorSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.errors import DataInvalid
@@ -68,7 +68,7 @@ def test_a_weight_counts_as_so_many_rows_in_an_assessment(kind, steps):
     )
     assert (found.examples, found.is_weighted) == (np.count_nonzero(times), True)
     assert all(times[one.row] for one in found.worst)
-    assert Assessment.from_lineage(found.to_lineage()) == found.shortened()
+    assert Lineage.model_validate_json(Lineage().with_results(found).model_dump_json()).results == found.shortened()
 
 
 def test_classes_have_the_weighted_figures_of_scikit_learn():

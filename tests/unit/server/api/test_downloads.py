@@ -5,7 +5,6 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts.probabilities import WEIGHTS_OF
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.server.state import version_access
 from edgetrain.server.state.lapses import record_lapse

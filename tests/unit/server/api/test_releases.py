@@ -6,7 +6,7 @@ from unittest.mock import ANY
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DeviceReport, ReportRow, VersionPromotion
+from edgetrain.contracts import DeviceReport, Lineage, ReportRow, VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.errors import PromotionFailed, RequestRefused
 from edgetrain.server.api.http import Request
@@ -168,7 +168,13 @@ def test_a_worse_version_needs_force_except_in_a_rollback(console: Console) -> N
 
 
 def test_a_poor_detector_goes_live_with_a_warning_by_every_route(console: Console) -> None:
-    rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.2}, lineage=AQUARIUM.to_lineage())
+    rewrite(
+        console.cloud.versions,
+        "objects",
+        2,
+        metrics={"ap50": 0.2},
+        lineage=Lineage().with_results(AQUARIUM).model_dump(mode="json"),
+    )
     begun = console.ask("POST", "/models/objects/promotions", {"version": 2}).json
     rolled = [console.ask("POST", "/models/objects/rollout", {"version": version}).json for version in (2, 1)]
     back = console.ask("POST", "/models/objects/rollback", {"sequence": 2}).json

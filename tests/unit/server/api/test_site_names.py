@@ -12,7 +12,7 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.offers import verify_offer, verify_offered_order
 from edgetrain.common.p256 import is_signed, new_key
-from edgetrain.contracts import DeviceModel
+from edgetrain.contracts import DeviceModel, Lineage
 from edgetrain.contracts.records import RunPromotion
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.federated.privacy.audience import describe_api_audience
@@ -52,7 +52,9 @@ def test_which_routes_name_the_sites(api: Api, claims: dict[str, str], sees: boo
     assert {answer.status for answer in answers.values()} == {200}
     named = [path for path, answer in answers.items() if "cleveland" in answer.body or "zurich" in answer.body]
     assert named == (naming if sees else [])
-    assert answers[naming[0]].json["lineage"] == (LINEAGE if sees else {"run_id": "monday", "site_count": 2})
+    assert answers[naming[0]].json["lineage"] == (LINEAGE if sees else {"run_id": "monday", "site_count": 2}) | {
+        "client_means": []
+    }
     assert api.ask("GET", "/models/objects/1/download?file=manifest.json", claims=claims).status == 404
 
 
@@ -88,7 +90,7 @@ def check_offer(cloud: Deployment, name: str) -> None:
     model = offered(cloud, name)
     publisher = cloud.publisher.public_key()
     offer = verify_offer(model, verify_offered_order(model, "objects", publisher, (0, "")), publisher, 2**30)
-    assert offer.manifest.lineage == {"run_id": "monday", "site_count": 2}
+    assert offer.manifest.lineage == Lineage(run_id="monday", site_count=2)
     assert "cleveland" not in model.model_dump_json()
 
 

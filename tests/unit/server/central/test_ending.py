@@ -166,9 +166,9 @@ def test_registered_is_every_file_and_the_archive(central, models):
     }
     for entry in manifest.files:
         assert len(central.stores.models.get(entry.key)) == entry.size
-    assert manifest.lineage["architecture"] == "central"
-    assert manifest.lineage["training_id"] == "first"
-    assert manifest.lineage["doubt_score"] == 0.45
+    assert manifest.lineage.architecture == "central"
+    assert manifest.lineage.training_id == "first"
+    assert manifest.lineage.doubt_score == 0.45
     assert registered(central) == first, "asked again, it is the same version"
 
 
@@ -340,7 +340,7 @@ def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypa
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
     assert ("a constant box in every image has 0.6200" in found.why) != is_good_enough
-    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (3, "earlier", 1)
+    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (3, None, 1)
 
 
 def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_ones(central, models):

@@ -179,7 +179,7 @@ class Entrances:
         entry = FileEntry(name=keys.SPEC_FILE, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
         files = tuple(entry if file.key == key else file for file in manifest.files)
         assessment = assess(metrics, finds)
-        lineage = manifest.lineage | ({} if assessment is None else assessment.to_lineage())
+        lineage = manifest.lineage.with_results(assessment)
         manifest = manifest.model_copy(update={"files": files, "metrics": metrics, "lineage": lineage})
         models.put(keys.model_file("toy", version, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
         return manifest

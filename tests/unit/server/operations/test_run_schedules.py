@@ -9,7 +9,16 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.common import row_keys
-from edgetrain.contracts import CheckIn, DeviceRow, Refusal, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
+from edgetrain.contracts import (
+    CheckIn,
+    DeviceRow,
+    Lineage,
+    Refusal,
+    ScoredModel,
+    TrainingInput,
+    TrainingOutcome,
+    TrainingRecord,
+)
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.contracts.sites.answers import REFUSALS, SiteOutcome, SiteResult
 from edgetrain.errors import QuorumNotReached, TransientError
@@ -571,7 +580,7 @@ def test_the_site_whose_labels_disagree_is_named_unless_its_result_is_secret(clo
         masked = record.model_copy(update={"input": record.input.model_copy(update={"secure_aggregation": True})})
         cloud.runs.put(keys.run_record(name), masked.model_dump_json().encode())
     elif hidden_by:
-        private = cloud.versions[1].model_copy(update={"lineage": {"epsilon": 1}})
+        private = cloud.versions[1].model_copy(update={"lineage": Lineage(epsilon=1)})
         cloud.models.put(keys.model_file("toy", 2, keys.MANIFEST_FILE), private.model_dump_json().encode())
     held = cloud.end()
     assert (held.outcome, [site for site in sites if site in held.why]) == (

@@ -238,7 +238,7 @@ def test_a_private_run_shows_its_privacy_loss(world):
     assert f"After round 2 the model has epsilon {epsilon:.3g} at delta 1e-05 ({known:.3g} for those who know" in page
     assert 'href="#privacy"' in page
     manifest = read_record(world.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE), Manifest)
-    assert (manifest.lineage["epsilon"], manifest.lineage["delta"]) == (epsilon, 1e-5)
+    assert (manifest.lineage.epsilon, manifest.lineage.delta) == (epsilon, 1e-5)
 
 
 def test_a_run_whose_rounds_drew_no_client_has_a_report(world):

@@ -36,7 +36,7 @@ def test_one_half_of_the_test_set_chooses_the_round_and_the_other_is_reported(fe
     manifest = play(federation, 1, 4, spoiled_from=3)
     value, best = max((accuracy_on(federation, number, slice(1, None, 2)), number) for number in range(1, 5))
     chosen = federation.record(keys.evaluated_round(RUN, 4), EvaluatedRound).best
-    assert (best < 3, chosen.round, chosen.value, manifest.lineage["round"]) == (True, best, value, best)
+    assert (best < 3, chosen.round, chosen.value, manifest.lineage.round) == (True, best, value, best)
     assert federation.stores.models.get(keys.model_file("toy", 1, keys.WEIGHTS_FILE)) == federation.model(best)
     assert manifest.metrics["accuracy"] == accuracy_on(federation, best, slice(0, None, 2))
     rounds = read_facts(federation.stores, RUN).rounds
@@ -54,12 +54,12 @@ def test_a_run_with_more_rounds_publishes_again_and_still_knows_its_best(federat
     first = play(federation, 1, 2, spoiled_from=3)
     federation.start("again", run_id=RUN, rounds=3, keep="best")
     second = play(federation, 3, 3, spoiled_from=3)
-    assert (second.version, second.lineage["round"]) == (2, first.lineage["round"])
+    assert (second.version, second.lineage.round) == (2, first.lineage.round)
 
 
 def test_with_keep_last_that_round_is_published_and_a_clearly_better_one_is_named(federation):
     federation.start(rounds=3, keep="last")
-    assert play(federation, 1, 3, spoiled_from=3).lineage["round"] == 3
+    assert play(federation, 1, 3, spoiled_from=3).lineage.round == 3
     verdict = read_facts(federation.stores, RUN).verdict
     assert verdict.assessment.examples == 40
     assert "was better" in verdict.remarks[0]

@@ -12,7 +12,6 @@ from edgetrain.contracts import DataIndex, PublishModelRequest, RoundRequest, Se
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.errors import InvalidRunInput, UsageError
-from edgetrain.federated.privacy.origins import read_version_privacy
 from edgetrain.federated.weights import decode
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.verdicts import CHOSEN_THRESHOLDS, UNMEASURED_THRESHOLDS, verdict_on
@@ -93,7 +92,7 @@ def test_a_choice_is_a_new_version_with_the_same_weights_and_its_own_results():
     assert second.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 2, 0.8))
     assert first.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 1, 0.3))
     assert first.metrics["accuracy"] != second.metrics["accuracy"]
-    assert [second.lineage[name] for name in ("weights_of", "run_id", "measured_in")] == [1, "first", "choice"]
+    assert [getattr(second.lineage, name) for name in ("weights_of", "run_id", "measured_in")] == [1, "first", "choice"]
     subjects = [
         {one.subject for one in read_file(world, at, keys.REFERENCE_FILE, Reference).counts.histograms} for at in (1, 2)
     ]
@@ -122,10 +121,10 @@ def test_later_runs_keep_them_until_the_tasks_change(threshold):
         later = published(world, f"run-{version}", base_version=version - 1)
         assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, version, threshold))
         assert read_file(world, version, keys.SPEC_FILE, TaskSpec).thresholds == {0.8: (0.2, 0.8), 0.5: None}[threshold]
-        assert "weights_of" not in later.lineage
+        assert later.lineage.weights_of is None
     put_program(world.stores, "p2", made=SPEC.with_thresholds((0.6, 0.4)))
     assert "The task's thresholds have changed" in list_notes(world, base_version=4)
-    assert published(world, "changed", base_version=4).lineage["thresholds"] == {"yes": 0.4, "no": 0.6}
+    assert published(world, "changed", base_version=4).lineage.thresholds == {"yes": 0.4, "no": 0.6}
 
 
 @pytest.mark.parametrize("threshold", [0.8, 0.5])
@@ -140,11 +139,11 @@ def test_any_run_keeps_those_of_the_live_version_unless_it_names_others_or_the_t
         later = published(world, f"run-{version}", **given)
         assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, version, threshold))
         assert verdict_on(later).remarks[-1] == CHOSEN_THRESHOLDS
-    assert published(world, "named", thresholds={"yes": 0.1}).lineage["thresholds"]["yes"] == 0.1
-    assert published(world, "from-a-later-choice", base_version=5).lineage["thresholds"]["yes"] == 0.1
+    assert published(world, "named", thresholds={"yes": 0.1}).lineage.thresholds["yes"] == 0.1
+    assert published(world, "from-a-later-choice", base_version=5).lineage.thresholds["yes"] == 0.1
     put_program(world.stores, "p2", made=SPEC.with_thresholds((0.6, 0.4)))
     assert "The task's thresholds have changed" in list_notes(world)
-    assert published(world, "changed").lineage["thresholds"]["yes"] == 0.4
+    assert published(world, "changed").lineage.thresholds["yes"] == 0.4
 
 
 def finish(world, position):
@@ -173,7 +172,7 @@ def test_added_rounds_keep_a_choice_that_is_live(threshold, given):
     # The choice also lasts once the version that has inherited it is live.
     make_live(world, 4)
     last = finish(world, world.start("more", run_id=RUN, rounds=5, **given))
-    assert (last.lineage.get("thresholds"), last.lineage["thresholds_since"]) == (later.lineage.get("thresholds"), 3)
+    assert (last.lineage.thresholds, last.lineage.thresholds_since) == (later.lineage.thresholds, 3)
 
 
 def test_a_run_follows_a_choice_and_its_rollback_from_the_next_round_on():
@@ -191,14 +190,14 @@ def test_a_run_follows_a_choice_and_its_rollback_from_the_next_round_on():
     make_live(world, 1)
     undone = finish(world, world.start("again", run_id=RUN, rounds=4))
     assert undone.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 4, 0.3))
-    assert "task_thresholds" not in undone.lineage
+    assert undone.lineage.task_thresholds is None
 
 
 def test_a_run_keeps_the_thresholds_that_it_names_against_an_earlier_choice():
     world = make_world()
     make_live(world, choose(world, delay=-60).version)
     named = finish(world, world.start(rounds=2, thresholds={"yes": 0.1}))
-    assert (named.lineage["thresholds"]["yes"], named.lineage.get("thresholds_since")) == (0.1, None)
+    assert (named.lineage.thresholds["yes"], named.lineage.thresholds_since) == (0.1, None)
 
 
 def test_a_best_round_from_before_a_choice_is_measured_again(monkeypatch):
@@ -213,7 +212,7 @@ def test_a_best_round_from_before_a_choice_is_measured_again(monkeypatch):
     own = finish(world, world.start(rounds=2, keep="best"))
     make_live(world, choose(world, base_version=own.version).version)
     later = finish(world, world.start("again", run_id=RUN, rounds=4, keep="best"))
-    assert (own.lineage["round"], later.lineage["round"], later.lineage["thresholds"]["yes"]) == (1, 1, 0.8)
+    assert (own.lineage.round, later.lineage.round, later.lineage.thresholds["yes"]) == (1, 1, 0.8)
     # The two halves of the test set have the same size.
     for version, best, threshold in ((own, compared[1], 0.3), (later, compared[3], 0.8)):
         both = (version.metrics["accuracy"] + best.value) / 2
@@ -233,7 +232,7 @@ def test_a_choice_after_the_last_round_gives_an_unmeasured_copy():
     position = world.play(1)
     make_live(world, 2)
     copy = finish(world, position)
-    assert (copy.version, copy.lineage["weights_of"], world.state_table.run(RUN).model_version) == (4, 3, 4)
+    assert (copy.version, copy.lineage.weights_of, world.state_table.run(RUN).model_version) == (4, 3, 4)
     assert read_file(world, 4, keys.SPEC_FILE, TaskSpec).thresholds == (0.2, 0.8)
     assert "accuracy" not in copy.metrics
     assert verify_run(world.runs, world.stores.models, RUN).verified
@@ -246,7 +245,7 @@ def test_a_private_run_follows_a_choice():
     make_live(world, publish_thresholds(session, first, "10%", {}).version)
     world.start("again", run_id="first", rounds=3, clients_per_round=10, privacy=PRIVACY)
     later = published(world, "first", rounds=3, privacy=PRIVACY)
-    assert (later.lineage["thresholds"]["yes"], later.lineage["thresholds_since"]) == (0.1, 3)
+    assert (later.lineage.thresholds["yes"], later.lineage.thresholds_since) == (0.1, 3)
 
 
 def test_the_same_weights_with_other_thresholds_are_a_trade_and_not_worse():
@@ -288,7 +287,9 @@ def test_a_private_version_gets_other_thresholds_without_a_look_at_its_clients_e
     deployed = wrap_as_federation(world.stores)
     first = read_manifest(world.stores.models, "toy", 1)
     notes = []
-    assert "probabilities" not in first.lineage
+    assert not (
+        first.lineage.assessment and (first.lineage.assessment.trades or first.lineage.assessment.miscalibration)
+    )
     with pytest.raises(InvalidRunInput, match="version 1 is private"):
         world.start("choice", **CHOICE)
     before = read_privacy(deployed, "toy")
@@ -296,10 +297,10 @@ def test_a_private_version_gets_other_thresholds_without_a_look_at_its_clients_e
     second = publish_thresholds(session, first, "10%", {})
     assert "would not cover results" in notes[0]
     assert read_file(world, 2, keys.SPEC_FILE, TaskSpec).thresholds == (0.9, 0.1)
-    assert (second.metrics, read_version_privacy(second)) == ({}, read_version_privacy(first))
+    assert (second.metrics, second.lineage.privacy) == ({}, first.lineage.privacy)
     assert verdict_on(second).summary == f'It answers "yes" from a probability of 0.1 on. {UNMEASURED_THRESHOLDS}'
     assert read_privacy(deployed, "toy") == before
-    assert published(world, "later", base_version=2, privacy=PRIVACY).lineage["thresholds"]["yes"] == 0.1
+    assert published(world, "later", base_version=2, privacy=PRIVACY).lineage.thresholds["yes"] == 0.1
     with pytest.raises(UsageError, match="has these thresholds already"):
         publish_thresholds(session, second, 0.1, {})
 
@@ -308,5 +309,5 @@ def test_a_public_test_set_measures_them_for_a_private_version():
     world = make_world({"kind": "csv", "test_sha256": "0" * 64}, privacy=PRIVACY)
     second = choose(world)
     assert verdict_on(second).assessment.trades
-    assert second.lineage.keys().isdisjoint({"dataset_id", "test_dataset_id"})
+    assert (second.lineage.dataset_id, second.lineage.test_dataset_id) == (None, None)
     assert read_privacy(wrap_as_federation(world.stores), "toy").without_privacy == ()

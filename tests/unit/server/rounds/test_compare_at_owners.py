@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.common.p256 import new_key
-from edgetrain.contracts import PromoteResultRequest
+from edgetrain.contracts import Lineage, PromoteResultRequest
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import InvalidRunInput
@@ -122,7 +122,7 @@ def test_a_lead_that_may_be_chance_is_called_so_once_and_still_goes_live(cloud, 
     train(cloud, **DEVICES)
     promote(cloud, 0.81, 0.8)
     first, second = (read_manifest(cloud.models, "toy", version) for version in (1, 2))
-    second = second.model_copy(update={"metrics": {"accuracy": published}, "lineage": found.to_lineage()})
+    second = second.model_copy(update={"metrics": {"accuracy": published}, "lineage": Lineage().with_results(found)})
     summary = read_comparison(cloud.models.get, second, first).summary
     assert summary.startswith(f"Version 2 {verb} better than version 1")
     assert (summary.count("The difference may be chance"), cloud.served) == (1, 2)

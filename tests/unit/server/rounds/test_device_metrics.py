@@ -12,6 +12,7 @@ from edgetrain.common.p256 import new_key
 from edgetrain.contracts import (
     DataIndex,
     InviteDevicesRequest,
+    Lineage,
     Manifest,
     PublishModelRequest,
     ReportedRound,
@@ -195,7 +196,7 @@ def test_a_detectors_thresholds_and_constant_box_come_from_the_tallies_of_its_la
     version = published(fleet)
     pooled = tallies.tally_of(program, {}, x, {"y": y}, constant_box=True)
     assert (last.min_score, last.doubt_score) == tallies.thresholds_in(program.spec, pooled, constant_box=True)
-    assert version.lineage["doubt_score"] == last.doubt_score
+    assert version.lineage.doubt_score == last.doubt_score
     assert last.findings == tallies.findings_at(program.spec, pooled, last.min_score, constant_box=True)
     verdict = verdict_on(version)
     assert (verdict.quality.min_score, verdict.quality.test.right) == (last.min_score, last.findings.right)
@@ -209,7 +210,7 @@ def test_a_detector_that_nobody_has_measured_keeps_the_thresholds_of_its_base(fl
     start(fleet, rounds=1)
     play(fleet, 1, dict.fromkeys(THREE))
     collect(fleet, 1)
-    base = published(fleet).model_copy(update={"version": 7, "lineage": lineage})
+    base = published(fleet).model_copy(update={"version": 7, "lineage": Lineage(**lineage)})
     write_record(fleet.stores.models, keys.model_file("toy", 7, keys.MANIFEST_FILE), base)
     fleet.stores.models.put(keys.model_file("toy", 7, keys.DETECTOR_FILE), detector("thing"))
     run = fleet.record(keys.run_record(RUN), RunRecord)
@@ -528,7 +529,7 @@ def test_a_run_goes_back_to_a_clearly_better_round_if_the_same_devices_have_meas
     collect(fleet, 2)
     key = publish_model(fleet.stores, PublishModelRequest(run_id=RUN)).manifest_key
     manifest = read_record(fleet.stores.models, key, Manifest)
-    assert manifest.lineage["round"] == published
+    assert manifest.lineage.round == published
     assert manifest.metrics["accuracy"] == pytest.approx(0.9 if published == 1 else 0.5)
     verdict = read_facts(fleet.stores, RUN).verdict
     assert (verdict.assessment.examples, "was better" in str(verdict)) == (90, False)

@@ -191,7 +191,7 @@ def test_a_version_is_measured_with_its_own_decoding_or_else_with_a_caveat(train
 
     assert start("own").program_id == read_run_record(trained.stores.runs, RUN).program_id
     manifest = read_record(trained.stores.models, key := keys.model_file("toy", 1, keys.MANIFEST_FILE), Manifest)
-    del manifest.lineage["program_id"]
+    manifest = manifest.model_copy(update={"lineage": manifest.lineage.model_copy(update={"program_id": None})})
     trained.stores.models.put(key, manifest.model_dump_json().encode())
     assert "serves slightly different boxes" in start("central").measured_as.caveats[0]
 

@@ -108,8 +108,8 @@ def test_with_a_noise_multiplier_more_rounds_have_a_larger_epsilon(federation):
 def test_the_epsilon_is_shown_under_its_own_name(federation, capsys):
     lineage = published(federation, RUN, example_privacy=NOISY).lineage
     epsilon = compute_tight_epsilon([(STEP, 2 * STEPS)], 1e-5)
-    assert (lineage["example_epsilon"], lineage["example_delta"]) == (epsilon, 1e-5)
-    assert not {"epsilon", "dataset_id"} & lineage.keys()
+    assert (lineage.example_epsilon, lineage.example_delta) == (epsilon, 1e-5)
+    assert not {"epsilon", "dataset_id"} & lineage.model_dump().keys()
     words = f"epsilon {epsilon:.3g} per example at delta 1e-05"
     document = read_run(deployed(federation), RUN)
     assert closing_words(document).endswith(words)
@@ -129,7 +129,7 @@ def test_epsilon_is_composed_along_the_base_versions_with_the_task_once(federati
     for count, base in enumerate((None, 1, 2), 1):
         manifest = published(federation, f"run-{count}", example_privacy=NOISY, base_version=base)
         wanted = compute_tight_epsilon([(statistics, 1), (STEP, count * 2 * STEPS)], 1e-5)
-        assert manifest.lineage["example_epsilon"] == wanted
+        assert manifest.lineage.example_epsilon == wanted
     assert {condition.state for condition in list_version_conditions(manifest)} == {"holds"}
 
 
@@ -137,7 +137,7 @@ def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
     published(federation, "plain")
     for base in (1, 2):
         manifest = published(federation, f"from-{base}", example_privacy=NOISY, base_version=base)
-        assert "example_epsilon" not in manifest.lineage
+        assert manifest.lineage.example_epsilon is None
         assert (
             "it descends from version 1, which was trained without"
             in list_caveats(list_version_conditions(manifest))[1]
@@ -147,14 +147,14 @@ def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
 
 def test_statistics_with_too_little_noise_leave_no_epsilon(federation):
     with_origin(federation, TaskOrigin(kind="noise", release="once", noise_multiplier=0.5))
-    assert "example_epsilon" not in published(federation, RUN, example_privacy=NOISY).lineage
+    assert published(federation, RUN, example_privacy=NOISY).lineage.example_epsilon is None
 
 
 def test_for_whole_clients_it_is_a_run_without_privacy(federation):
     published(federation, RUN, example_privacy=NOISY)
     assert [use.id for use in read_privacy(deployed(federation), "toy").without_privacy] == [RUN]
     private = published(federation, "private", privacy={"clip_norm": 1, "noise_multiplier": 2}, base_version=1)
-    assert not {"epsilon", "example_epsilon"} & private.lineage.keys()
+    assert not {"epsilon", "example_epsilon"} & private.lineage.model_dump().keys()
     set_budget(deployed(federation), "toy", 50, None)
     with pytest.raises(InvalidRunInput, match="budget"):
         federation.start("later", example_privacy=NOISY)

@@ -59,17 +59,17 @@ def test_a_spoiled_run_publishes_its_good_round_and_says_why(federation):
 def test_more_rounds_continue_from_the_last_model_and_are_judged_anew(federation):
     federation.start(rounds=2)
     play(federation, (1, 2))
-    assert "decline" not in publish(federation).lineage
+    assert publish(federation).lineage.decline is None
     federation.start("longer", run_id=RUN, rounds=3)
     play(federation, (3,))
-    assert publish(federation).lineage["round"] == 2
+    assert publish(federation).lineage.round == 2
     federation.start("longest", run_id=RUN, rounds=8)
     federation.programs.program.noise = np.array([-2.6, 2.6])  # it mends the model
     federation.play(4)
     play(federation, (5, 6, 7, 8))
     assert federation.closed(4).base == federation.closed(3).next
     third = publish(federation)
-    assert (third.version, third.lineage["round"], "decline" in third.lineage) == (3, 8, False)
+    assert (third.version, third.lineage.round, third.lineage.decline is not None) == (3, 8, False)
 
 
 def test_a_run_that_its_budget_ends_goes_back_too(federation, monkeypatch):
@@ -77,7 +77,7 @@ def test_a_run_that_its_budget_ends_goes_back_too(federation, monkeypatch):
     play(federation, (1, 2))
     monkeypatch.setattr("edgetrain.contracts.round_metrics.RoundCost.leaves_room_in", lambda *_: False)
     play(federation, (3,))
-    assert publish(federation).lineage["round"] == 2
+    assert publish(federation).lineage.round == 2
 
 
 def test_a_round_whose_model_was_erased_is_passed_over(federation):
@@ -86,11 +86,11 @@ def test_a_round_whose_model_was_erased_is_passed_over(federation):
     federation.runs.delete([*federation.runs.versions(keys.global_model(RUN, 2))])
     federation.runs.delete([*federation.runs.versions(keys.global_model(RUN, 1))])
     play(federation, (4,), spoiled=(4,))
-    assert publish(federation).lineage["round"] == 3
+    assert publish(federation).lineage.round == 3
     federation.start("longer", run_id=RUN, rounds=5)
     federation.runs.delete([*federation.runs.versions(keys.global_model(RUN, 3))])
     play(federation, (5,), spoiled=(5,))
-    assert publish(federation).lineage["round"] >= 4
+    assert publish(federation).lineage.round >= 4
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_a_run_of_an_earlier_release_still_publishes_its_last_round(federation, 
     federation.runs.put(keys.run_record(RUN), json.dumps(stored).encode())
     federation.start("longer", run_id=RUN, rounds=3, **given)
     play(federation, (1, 2, 3))
-    assert publish(federation).lineage["round"] == 3
+    assert publish(federation).lineage.round == 3
 
 
 def test_a_default_run_is_not_resumed_with_keep_last(federation):

@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DatasetPointer, PublishModelRequest, RoundRequest, TrainClientRequest
+from edgetrain.contracts import DatasetPointer, Lineage, PublishModelRequest, RoundRequest, TrainClientRequest
 from edgetrain.errors import InvalidRunInput
 from edgetrain.models.evaluation.comparison import compare_versions
 from edgetrain.sdk.data.trained_tests import add_private_runs
@@ -95,7 +95,7 @@ def test_a_private_version_is_known_by_its_run(federation):
     index = add_private_runs(wrap_as_federation(stores), read_index(stores.data, "toy"))
     version = read_manifest(stores.models, "toy", 1)
     found = [
-        find_known_tests(index, [version.model_copy(update={"lineage": {"run_id": name}})], stores.models.get)
+        find_known_tests(index, [version.model_copy(update={"lineage": Lineage(run_id=name)})], stores.models.get)
         for name in (RUN, "later")
     ]
     assert found == [int(KNOWN, 16), 0]

@@ -66,7 +66,7 @@ def finish(federation, position) -> Manifest:
 def test_a_run_stops_when_its_patience_has_run_out(federation, validation, accuracies, patience, last, best):
     validation += list_accuracies(*accuracies)
     manifest = finish(federation, federation.start(rounds=9, patience=patience))
-    assert (federation.state_table.run(RUN).rounds_done, manifest.lineage["round"]) == (last, best)
+    assert (federation.state_table.run(RUN).rounds_done, manifest.lineage.round) == (last, best)
     assert federation.stores.models.get(keys.model_file("toy", 1, keys.WEIGHTS_FILE)) == federation.model(best)
     chosen, stopped = read_facts(federation.stores, RUN).verdict.remarks
     assert chosen == f"This is round {best} of {last}, the best by its accuracy on the validation examples."
@@ -93,13 +93,13 @@ def test_a_run_stops_when_its_patience_has_run_out(federation, validation, accur
 def test_a_run_goes_on_while_its_loss_falls(federation, validation, losses, accuracies, last, best):
     validation += [{"loss": loss, "accuracy": accuracy} for loss, accuracy in zip(losses, accuracies, strict=True)]
     manifest = finish(federation, federation.start(rounds=9, patience=2))
-    assert (federation.state_table.run(RUN).rounds_done, manifest.lineage["round"]) == (last, best)
+    assert (federation.state_table.run(RUN).rounds_done, manifest.lineage.round) == (last, best)
 
 
 def test_rounds_with_a_constant_answer_do_not_count(federation, validation):
     validation += [{"loss": loss, "accuracy": 0.8, "is_constant": True} for loss in (0.3, 0.4, 0.5, 0.6)]
     validation += list_accuracies(0.9, 0.85)
-    assert finish(federation, federation.start(rounds=9, patience=1)).lineage["round"] == 5
+    assert finish(federation, federation.start(rounds=9, patience=1)).lineage.round == 5
     assert federation.state_table.run(RUN).rounds_done == 6
 
 
@@ -115,11 +115,11 @@ def test_a_constant_answer_has_the_accuracy_of_a_class_share(accuracy, weights, 
 def test_added_rounds_go_on_counting_until_the_patience_is_used_up(federation, validation):
     validation += list_accuracies(0.8, 0.7, 0.7, 0.7, 0.9)
     first = finish(federation, federation.start(rounds=2, patience=3))
-    assert "stopped_by_patience" not in first.lineage
+    assert first.lineage.stopped_by_patience is None
     with pytest.raises(RunInputDiffers, match="patience was 3, now 4"):
         federation.start("other", run_id=RUN, rounds=9, patience=4)
     second = finish(federation, federation.start("again", run_id=RUN, rounds=9, patience=3))
-    assert (federation.state_table.run(RUN).rounds_done, second.lineage["stopped_by_patience"]) == (4, 3)
+    assert (federation.state_table.run(RUN).rounds_done, second.lineage.stopped_by_patience) == (4, 3)
     with pytest.raises(InvalidRunInput, match=r"used up its patience of 3 in round 4.*--base-version 2"):
         federation.start("more", run_id=RUN, rounds=12, patience=3)
     assert federation.state_table.run(RUN).status == "SUCCEEDED"
@@ -129,7 +129,7 @@ def test_a_target_that_comes_first_ends_the_run(federation, validation):
     validation += list_accuracies(0.5)
     manifest = finish(federation, federation.start(rounds=9, patience=2, target={"metric": "loss", "value": 9}))
     assert federation.state_table.run(RUN).rounds_done == 1
-    assert "stopped_by_patience" not in manifest.lineage
+    assert manifest.lineage.stopped_by_patience is None
 
 
 def test_the_rounds_that_prepare_trees_do_not_count(federation, validation):
@@ -155,7 +155,7 @@ def test_a_stored_choice_by_false_negatives_starts_anew(federation, validation):
     federation.runs.put(
         key, json.dumps(stored | {"best": {"round": 1, "metric": "false_negatives", "value": 0}}).encode()
     )
-    assert finish(federation, position).lineage["round"] == 2
+    assert finish(federation, position).lineage.round == 2
     assert federation.record(keys.evaluated_round(RUN, 2), EvaluatedRound).best.metric == "loss"
 
 

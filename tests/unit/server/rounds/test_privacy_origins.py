@@ -8,7 +8,7 @@ import pytest
 from sklearn.metrics import roc_auc_score
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, EvaluatedRound, ReservedRound, RunRecord, TaskOrigin
+from edgetrain.contracts import DataIndex, EvaluatedRound, Lineage, ReservedRound, RunRecord, TaskOrigin
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
 from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.federated.privacy.origins import redact_lineage
@@ -49,16 +49,16 @@ def test_epsilon_is_composed_along_the_base_versions_with_the_task_once(federati
     with_origin(federation, TaskOrigin(kind="noise", release="once", noise_multiplier=3))
     for count, base in enumerate((None, 1, 2), 1):
         manifest = published(federation, f"run-{count}", privacy=PRIVATE, base_version=base)
-        assert manifest.lineage["epsilon"] == pytest.approx(gaussian(3, *[2] * 2 * count), abs=2e-3)
+        assert manifest.lineage.epsilon == pytest.approx(gaussian(3, *[2] * 2 * count), abs=2e-3)
     assert set(states(manifest).values()) == {"holds"}
-    assert "dataset_id" not in manifest.lineage
+    assert manifest.lineage.dataset_id is None
 
 
 def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
     assert list_version_conditions(published(federation, "plain")) == ()
     for base in (1, 2):
         manifest = published(federation, f"from-{base}", privacy=PRIVATE, base_version=base)
-        assert not {"epsilon", "cohort_epsilon"} & manifest.lineage.keys()
+        assert not {"epsilon", "cohort_epsilon"} & manifest.lineage.model_dump().keys()
         (broken,) = [condition for condition in list_version_conditions(manifest) if condition.state != "holds"]
         assert broken.why == "The model has no epsilon: it descends from version 1, which was trained without privacy."
 
@@ -71,19 +71,19 @@ def test_a_run_of_an_earlier_version_ends_as_it_began_and_shows_what_is_broken()
     del record["origins"]
     world.runs.put(keys.run_record(RUN), json.dumps(record).encode())
     manifest = published(world, RUN, privacy=PRIVATE)
-    assert manifest.lineage["epsilon"] == pytest.approx(gaussian(2, 2), abs=2e-3)
+    assert manifest.lineage.epsilon == pytest.approx(gaussian(2, 2), abs=2e-3)
     assert states(manifest) == {"task": "unknown", "metrics": "unknown", "base": "holds", "counts": "broken"}
     index = read_record(world.stores.data, keys.dataset_index("toy", "d1"), DataIndex)
     assert states(manifest, index)["metrics"] == "broken"
-    assert "epsilon" not in published(world, "later", privacy=PRIVATE, base_version=1).lineage
+    assert published(world, "later", privacy=PRIVATE, base_version=1).lineage.epsilon is None
 
 
 def test_a_new_part_of_a_version_needs_an_origin(federation):
     published(federation, RUN, privacy=PRIVATE)
     origins = federation.record(keys.run_record(RUN), RunRecord).origins
     model = federation.closed(2).privacy.model
-    for lineage, files in (({"examples": 7}, []), ({}, ["examples"])):
-        with pytest.raises(DataInvalid, match="examples has no known origin"):
+    for lineage, files in ((Lineage(doubt_score=0.4), []), (Lineage(), ["doubt_score"])):
+        with pytest.raises(DataInvalid, match="doubt_score has no known origin"):
             redact_lineage(lineage, files, origins, model)
 
 
@@ -140,7 +140,7 @@ def test_only_the_last_model_is_measured_with_noise_that_is_charged():
     assert [*manifest.metrics] == ["accuracy"] != [*exact.metrics]
     (share,) = world.state_table.privacy_budget("toy").runs
     assert 0 < abs(manifest.metrics["accuracy"] - truth) < 6 * share.metric_noise / 200
-    assert manifest.lineage["epsilon"] == pytest.approx(gaussian(1, 1, share.metric_noise), abs=2e-3)
+    assert manifest.lineage.epsilon == pytest.approx(gaussian(1, 1, share.metric_noise), abs=2e-3)
 
 
 def test_clients_give_the_score_that_decides_and_the_calibration_for_the_price_of_one_measurement():
@@ -153,11 +153,11 @@ def test_clients_give_the_score_that_decides_and_the_calibration_for_the_price_o
     each_client_once = np.concatenate([np.full(len(test["x"]), 1 / len(test["x"])) for test in tests])
     logits = ToyProgram().infer(decode(world.stores.models.get(keys.model_file("toy", 1, keys.WEIGHTS_FILE))), x)
     exact = roc_auc_score(y, logits[:, 1] - logits[:, 0], sample_weight=each_client_once)
-    deviation = manifest.lineage["metrics_deviation"]
+    deviation = manifest.lineage.metrics_deviation
     assert [*manifest.metrics] == ["auc", "accuracy"]
     assert manifest.metrics["auc"] == pytest.approx(exact, abs=6 * deviation)
     (share,) = world.state_table.privacy_budget("toy").runs
-    assert manifest.lineage["epsilon"] == pytest.approx(gaussian(1, share.metric_noise), abs=2e-3)
+    assert manifest.lineage.epsilon == pytest.approx(gaussian(1, share.metric_noise), abs=2e-3)
     for verdict in (verdict_on(manifest), read_facts(world.stores, RUN).verdict):
         assert (verdict.calibration.label, "noise ±" in verdict.summary) == ("yes", True)
         assert not any("sites" in remark for remark in verdict.remarks)
@@ -166,7 +166,7 @@ def test_clients_give_the_score_that_decides_and_the_calibration_for_the_price_o
 @pytest.mark.parametrize(("value", "is_promoted"), [(0.78, True), (0.7, False)])
 def test_the_gate_holds_back_a_private_version_only_if_noise_cannot_explain_its_loss(value, is_promoted):
     made = published(with_data(clients=200), RUN, rounds=1, clients_per_round=200, privacy=PRIVATE)
-    lineage = {**made.lineage, "metrics_deviation": 0.02}
+    lineage = made.lineage.model_copy(update={"metrics_deviation": 0.02})
     live, new = (
         made.model_copy(update={"version": version, "metrics": {"auc": auc, "accuracy": 1 - auc}, "lineage": lineage})
         for version, auc in ((1, 0.8), (2, value))
@@ -190,7 +190,7 @@ def test_a_run_that_gets_more_rounds_is_charged_for_each_of_its_measurements():
 def test_with_few_clients_the_metrics_are_left_out_and_the_version_says_so():
     manifest = published(with_data(), RUN, privacy=PRIVATE)
     assert manifest.metrics == {}
-    assert manifest.lineage["epsilon"] == pytest.approx(gaussian(2, 2), abs=2e-3)
+    assert manifest.lineage.epsilon == pytest.approx(gaussian(2, 2), abs=2e-3)
     assert any("There are no metrics" in condition.why for condition in list_version_conditions(manifest))
 
 

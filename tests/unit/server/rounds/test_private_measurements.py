@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.contracts import DataIndex, Manifest, TaskOrigin
+from edgetrain.contracts import DataIndex, Lineage, Manifest, TaskOrigin
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.measurements import explain_uncovered
@@ -46,7 +46,7 @@ def describe(world: Federation):
     ],
 )
 def test_what_an_epsilon_does_not_cover(entry, source, refused):
-    version = Manifest.model_construct(version=1, lineage={entry: {}})
+    version = Manifest.model_construct(version=1, lineage=Lineage.model_construct(**{entry: {}}))
     index = DataIndex.model_construct(source=source)
     assert [kind for kind in ("imported", "noisy", "clients") if explain_uncovered(version, kind, index)] == refused
 

@@ -10,6 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,
+    Lineage,
     Manifest,
     PromoteResultRequest,
     PublishModelRequest,
@@ -73,7 +74,9 @@ def published(federation, monkeypatch):
 def test_a_promotion_stores_its_audience_also_without_the_names_of_sites(published):
     key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
     manifest = read_record(published.stores.models, key, Manifest)
-    at_sites = manifest.model_copy(update={"lineage": manifest.lineage | {"sites": "north,south"}})
+    at_sites = manifest.model_copy(
+        update={"lineage": manifest.lineage.model_copy(update={"sites": ("north", "south")})}
+    )
     published.stores.models.put(key, at_sites.model_dump_json().encode())
     decided, _ = promote(published)
     assert decided.audience.startswith("Version 1 was trained at the sites north, south. While it is live")
@@ -105,7 +108,7 @@ def test_the_first_version_is_promoted_once(published):
 def test_a_poor_detector_is_held_back_unless_it_replaces_one_that_is_no_better(published, monkeypatch):
     models = published.stores.models
     key = keys.model_file("toy", 1, keys.MANIFEST_FILE)
-    poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}, "lineage": {}})
+    poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}, "lineage": Lineage()})
     models.put(key, poor.model_dump_json().encode())
     undecided = published.state_table.run(RUN)
     decided, live = promote(published)
@@ -137,7 +140,9 @@ def test_a_run_says_that_its_promotion_changes_the_live_thresholds(published, mo
     make_live(published)
     models = published.stores.models
     key = keys.model_file("toy", 7, keys.MANIFEST_FILE)
-    live = read_record(models, key, Manifest).model_copy(update={"lineage": {"thresholds": {"yes": 0.3, "no": 0.7}}})
+    live = read_record(models, key, Manifest).model_copy(
+        update={"lineage": Lineage(thresholds={"yes": 0.3, "no": 0.7})}
+    )
     models.put(key, live.model_dump_json().encode())
     monkeypatch.setattr(on_test_set, "measure_version", scoring(0.8))
     why = promote(published)[0].why

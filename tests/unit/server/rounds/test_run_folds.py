@@ -1,6 +1,5 @@
 """A run whose clients all train states the result for new clients, from folds of them."""
 
-import json
 from dataclasses import replace
 
 import numpy as np
@@ -107,7 +106,7 @@ def test_the_verdict_and_the_report_begin_with_new_clients(masked):
 def test_data_of_earlier_imports_give_the_same_model_and_their_earlier_record():
     (_, earlier), (_, folded) = (publish(*make_patients(), has_folds=one) for one in (False, True))
     assert earlier.files == folded.files
-    assert "new_clients" not in json.dumps(earlier.lineage)
+    assert "new_clients" not in earlier.lineage.model_dump_json()
     assert verdict_on(earlier).summary.startswith("Its accuracy")
     assert not verdict_on(earlier).caveats
 

@@ -60,7 +60,7 @@ def test_a_private_run_publishes_only_the_counts_of_a_public_test_set(federation
 def test_a_private_run_counts_nothing_in_its_clients_test_images(federation):
     put_data(federation.stores, 10, {"kind": "leaf"})
     measured, manifest = ended(federation, **PRIVATE)
-    assert (measured, "quality" in manifest.lineage) == (None, False)
+    assert (measured, manifest.lineage.quality is not None) == (None, False)
 
 
 def test_a_run_that_protects_examples_measures_no_training_images(federation):

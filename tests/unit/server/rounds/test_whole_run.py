@@ -34,7 +34,7 @@ def test_a_run_ends_with_a_published_model(federation: Federation) -> None:
     first = federation.record(keys.evaluated_round(RUN, 1), EvaluatedRound)
     assert manifest.metrics == last.metrics
     assert last.metrics["loss"] < first.metrics["loss"]
-    assert manifest.lineage["round"] == 3
+    assert manifest.lineage.round == 3
     row = federation.state_table.run(RUN)
     assert (row.status, row.rounds_done, row.model_version, row.execution_arn) == ("SUCCEEDED", 3, 1, ARN + RUN)
 
