@@ -74,7 +74,7 @@ def test_a_version_that_has_lost_its_epsilon_is_closed(api: Api):
     assert statuses(api, 1) == [403, 403, 200, 200]
 
 
-@pytest.mark.parametrize("descent", ["base_version", WEIGHTS_OF])
+@pytest.mark.parametrize("descent", ["base_version", "weights_of"])
 def test_the_descendants_of_a_version_that_an_operator_has_closed_are_closed(api: Api, descent):
     def decide(version, is_open):
         decision = VersionAccess(is_open=is_open, decided_at="2026-01-01")
