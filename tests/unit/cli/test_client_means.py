@@ -38,7 +38,8 @@ def earlier(federation) -> PlayedRun:
         key, record.model_copy(update={"trainer": DIGEST, "devices_report": True}).model_dump_json().encode()
     )
     manifest = read_record(federation.models, key := keys.model_file("digits", 1, keys.MANIFEST_FILE), Manifest)
-    federation.models.put(key, manifest.model_dump_json().replace(keys.PROGRAM_FILE, keys.TRAINER_FILE).encode())
+    stored = manifest.model_dump_json(exclude={"lineage": {"client_means"}})
+    federation.models.put(key, stored.replace(keys.PROGRAM_FILE, keys.TRAINER_FILE).encode())
     return run
 
 

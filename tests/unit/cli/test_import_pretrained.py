@@ -131,9 +131,9 @@ def test_a_promotion_says_who_can_query_a_model_from_sites(edgetrain_, served):
     assert "It has no epsilon" in " ".join(outcome.stderr.split())
 
 
-def test_endpoints_of_an_earlier_release_have_to_be_deployed_first(edgetrain_, served, monkeypatch):
+def test_nothing_is_promoted_without_the_shared_endpoint(edgetrain_, served, monkeypatch):
     edgetrain_(*COMMAND, "--no-promote")
-    earlier = replace(served, outputs=replace(served.outputs, shared_endpoint=None))
-    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: earlier)
-    assert "of an earlier release" in edgetrain_("models", "promote", "objects").sentence
+    without = replace(served, outputs=replace(served.outputs, shared_endpoint=None))
+    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: without)
+    assert "has no endpoint" in edgetrain_("models", "promote", "objects").sentence
     assert live(served) is None

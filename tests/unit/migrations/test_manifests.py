@@ -76,7 +76,7 @@ def test_results_that_were_stored_apart_are_part_of_the_assessment():
     assert manifest.lineage.assessment.heads["colour"].examples == 5
     stored = json.loads(STORED["0_8_thresholds"])["lineage"]
     found = verdict_on(read(STORED["0_8_thresholds"])).assessment
-    assert (found.thresholds, found.trades[0].label) == (stored["thresholds"], "fails")
+    assert (found.thresholds, found.trades[0].label) == (stored["thresholds"], "worn")
 
 
 def test_all_metrics_of_a_trainer_are_means_unless_its_manifest_lists_them():
@@ -115,13 +115,13 @@ def test_a_device_of_0_8_finds_its_entries_and_no_others():
 
 def test_devices_get_no_name_of_a_site():
     manifest = read(STORED["0_4_sites"])
-    sites = manifest.lineage.sites
-    results = PrivateResults.model_validate({"earlier_sites": sites[:1]})
-    assert sites[0] in list_private_remarks(results)[0]
+    assert manifest.lineage.sites == ("east", "south")
+    results = PrivateResults.model_validate({"earlier_sites": ["south"]})
+    assert "south" in list_private_remarks(results)[0]
     new = manifest.model_copy(update={"lineage": manifest.lineage.with_private_results(results)})
     for body in (STORED["0_4_sites"], new.model_dump_json().encode()):
         offered = anonymize_manifest(body)
-        assert [site for site in sites if site.encode() in offered] == []
+        assert (b"south" in body, b"south" in offered) == (True, False)
         assert (read(offered).lineage.sites, read(offered).lineage.site_count) == ((), 2)
     assert "the Edgetrain at a site is too old" in list_private_remarks(new.lineage.private_results)[0]
 

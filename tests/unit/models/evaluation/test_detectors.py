@@ -178,7 +178,7 @@ def version(metrics, lineage):
 def test_a_version_without_counts_is_judged_by_its_metrics():
     earlier = verdict_on(version({"ap50": 0.2, "ap": 0.07}, {"architecture": "central", "doubt_score": 0.3}))
     assert earlier.warning == "Warning: this version is a poor detector: its AP50 is 0.200."
-    assert "an earlier release" in earlier.training
+    assert "has not recorded such results" in earlier.training
     private = verdict_on(version({"ap50": 0.85}, {"architecture": "federated", "epsilon": 3.0}))
     assert (private.is_poor, "a private run" in private.training) == (False, True)
     assert verdict_on(version({}, {})) is None

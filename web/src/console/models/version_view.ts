@@ -58,7 +58,6 @@ function drawVersion(
   const {
     quality: _,
     assessment: _assessment,
-    probabilities: _trades,
     private_results: _calibration,
     client_means: _means,
     solved_layer: _layer, // only devices need it
