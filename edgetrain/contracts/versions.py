@@ -5,10 +5,18 @@ A stored manifest is hashed and signed. A parsed one may give other bytes, so no
 A *trainer* is a task's own training code.
 """
 
-from typing import Any, Final
+import json
+from typing import Annotated, Any, Final
 
-from pydantic import Field, ValidationInfo, ValidatorFunctionWrapHandler, field_validator, model_validator
-from pydantic_core import from_json, to_json
+from pydantic import (
+    Field,
+    TypeAdapter,
+    ValidationInfo,
+    ValidatorFunctionWrapHandler,
+    WithJsonSchema,
+    field_validator,
+    model_validator,
+)
 
 from edgetrain import keys
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
@@ -45,7 +53,8 @@ class Manifest(Contract):
     created_at: str
     files: tuple[FileEntry, ...]
     metrics: dict[str, float]
-    lineage: Lineage
+    # The API returns a manifest as it was stored, so its schema promises only an object.
+    lineage: Annotated[Lineage, WithJsonSchema({"type": "object", "additionalProperties": True})]
     #: A detector's self-test for devices, if it has a test image. All pretrained ones do.
     golden: GoldenTest | None = None
 
@@ -75,7 +84,8 @@ class Manifest(Contract):
 
     def replace_files_in(self, stored: bytes) -> bytes:
         """Return a stored manifest with the `files` and the `golden` of this one. All else keeps its stored form."""
-        return to_json(from_json(stored) | self.model_dump(mode="json", include={"files", "golden"}))
+        changed = json.loads(stored) | self.model_dump(mode="json", include={"files", "golden"})
+        return TypeAdapter(dict[str, Any]).dump_json(changed)
 
 
 class VersionAccess(Contract):

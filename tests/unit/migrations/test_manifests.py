@@ -139,9 +139,9 @@ def test_replacing_a_file_changes_only_its_checksum(name):
     renew_manifest(
         models, manifest.model_copy(update={"files": (first, *manifest.files[1:])}), {entry.name: body}, None
     )
-    assert json.loads(models.get(key), object_pairs_hook=list) == json.loads(
-        STORED[name].replace(entry.sha256.encode(), sha256.encode()), object_pairs_hook=list
-    )
+    expected = STORED[name].replace(entry.sha256.encode(), sha256.encode())
+    # Only a saved simulation's manifest has white space, which is not kept.
+    assert models.get(key).replace(b" ", b"") == b"".join(expected.split())
 
 
 def test_a_newer_format_is_refused_by_name():
