@@ -187,7 +187,7 @@ def _set_published_version(row: RunRow, version: int, promote: bool, result: Row
 
     With `promote`, the run ends only when PromoteResult has decided.
     """
-    # A decision about an earlier version of this run, which has got more rounds since, does not hold for this one.
+    # A decision about the version that this run published before it got more rounds does not hold for this one.
     promotion = row.promotion if row.model_version == version else None
     row = row.model_copy(update={"model_version": version, "promotion": promotion, "result": result})
     if promote and promotion is None:
