@@ -38,7 +38,8 @@ def earlier(federation) -> PlayedRun:
         key, record.model_copy(update={"trainer": DIGEST, "devices_report": True}).model_dump_json().encode()
     )
     manifest = read_record(federation.models, key := keys.model_file("digits", 1, keys.MANIFEST_FILE), Manifest)
-    federation.models.put(key, manifest.model_dump_json().replace(keys.PROGRAM_FILE, keys.TRAINER_FILE).encode())
+    stored = manifest.model_dump_json(exclude={"lineage": {"client_means"}})
+    federation.models.put(key, stored.replace(keys.PROGRAM_FILE, keys.TRAINER_FILE).encode())
     return run
 
 
@@ -86,7 +87,7 @@ def test_a_simulation_names_only_the_means(edgetrain_, tmp_path: Path) -> None:
     report = (out / "report.html").read_text()
     assert ("Largest error (mean over clients)" in report, "R² (mean" in report, "R²" in report) == (True, False, True)
     (manifest,) = (out / "models").rglob(keys.MANIFEST_FILE)
-    assert Manifest.model_validate_json(manifest.read_bytes()).client_means == ("loss", "largest_error")
+    assert Manifest.model_validate_json(manifest.read_bytes()).lineage.client_means == ("loss", "largest_error")
 
     data = {"data": tmp_path / "data", "rounds": 1, "progress": False}
     assert "(loss, largest_error: means over clients)" in repr(edgetrain.simulate(file, **data))

@@ -56,10 +56,10 @@ def erase_in_versions(
             # With a file's whole key as the prefix, `delete_prefix` deletes all S3 versions of that file.
             for name in WITH_EXAMPLES:
                 delete_prefix(models, key(name))
-        elif manifest.lineage.get("dataset_id") not in spared:
+        elif manifest.lineage.dataset_id not in spared:
             try:
                 had_extremes = version in with_reference and remove_extremes(models, task, version, get_publisher)
-                is_central = version in with_examples and "training_id" in manifest.lineage
+                is_central = version in with_examples and manifest.lineage.training_id is not None
                 had_examples = is_central and _remove_examples(models, task, version, get_publisher)
             except DataInvalid as error:
                 damaged.append(str(error))
@@ -89,7 +89,7 @@ def _remove_examples(models: ObjectStore, task: str, version: int, get_publisher
     # its manifest is simply rewritten.
     if models.find(key(keys.DELETED_FILE)) and not models.find(key(keys.ARCHIVE_FILE)):
         delete_prefix(models, key(keys.GOLDEN_FILE))
-        body = manifest.model_copy(update={"golden": None}).model_dump_json().encode()
+        body = manifest.model_copy(update={"golden": None}).replace_files_in(models.get(key(keys.MANIFEST_FILE)))
         if manifest.golden is not None:
             models.put(key(keys.MANIFEST_FILE), body, content_type=JSON)
         return manifest.golden is not None

@@ -6,7 +6,7 @@ from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
 from edgetrain.common.text.figures import format_percent
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import Lineage, Manifest
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import SHOWN, findings_in, spread_rows, worst_images
@@ -178,7 +178,7 @@ def version(metrics, lineage):
 def test_a_version_without_counts_is_judged_by_its_metrics():
     earlier = verdict_on(version({"ap50": 0.2, "ap": 0.07}, {"architecture": "central", "doubt_score": 0.3}))
     assert earlier.warning == "Warning: this version is a poor detector: its AP50 is 0.200."
-    assert "an earlier release" in earlier.training
+    assert "has not recorded such results" in earlier.training
     private = verdict_on(version({"ap50": 0.85}, {"architecture": "federated", "epsilon": 3.0}))
     assert (private.is_poor, "a private run" in private.training) == (False, True)
     assert verdict_on(version({}, {})) is None
@@ -188,7 +188,7 @@ def test_a_version_without_counts_is_judged_by_its_metrics():
 
 
 def test_a_lineage_has_no_classes_and_gives_the_same_words():
-    lineage = AQUARIUM.to_lineage()
+    lineage = Lineage().with_results(AQUARIUM)
     assert "fish" in AQUARIUM.model_dump_json()
     assert "fish" not in str(lineage)
     assert verdict_on(version({}, lineage)).sentences() == said(AQUARIUM).sentences()
