@@ -16,7 +16,7 @@ that shows single examples, and that is emptied before more people may read the 
 
 from typing import Annotated, Any, Final, Literal
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256, VersionOrLive, optional
@@ -26,9 +26,10 @@ from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 from edgetrain.contracts.tasks import Carried, Thresholds
 from edgetrain.contracts.training_settings import CentralOptimizer, TrainingDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
-from edgetrain.contracts.versions import GoldenTest
 from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
+from edgetrain.migrations.records.runs import read_promotion, read_scored_model, read_trained_model
 
+ImageChoice = Literal["worst", "first"]
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of
 #: CreateTrainingJob).
 JOB_METRICS: Final = {
@@ -82,11 +83,11 @@ class TrainedModel(Contract):
     hyperparameters: dict[str, Any]
     #: Sentences about what the model has taken over from its base version, if the task has changed since.
     carried: Carried = ()
-    #: The expected detections in a test image, with which devices test a version. Only earlier releases' jobs wrote it.
-    golden: Annotated[GoldenTest | None, SINGLE_EXAMPLES] = None
     # For a detector: the score below which a detection is doubtful.
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
     quality: ModelResults | None = optional()
+
+    _read = model_validator(mode="before")(read_trained_model)
 
 
 class TrainingInput(Contract):
@@ -232,8 +233,10 @@ class ScoredModel(Contract):
     interface_change: InterfaceChange | None = optional()
     #: The metrics of each epoch, as the job printed them.
     history: tuple[dict[str, float], ...] = ()
-    #: A detector's worst images; earlier releases kept the first ones of the test set.
+    #: Some of a detector's images.
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()
+    #: Whether they are those with most errors, or simply the first.
+    image_choice: ImageChoice = "worst"
     #: The part of the data set from which the `pictures` come: `validation` or `test`.
     images_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
     quality: ModelResults | None = optional()
@@ -246,6 +249,8 @@ class ScoredModel(Contract):
         exclude_if=lambda remarks: not remarks,
         description="What has become of the thresholds of the live or the base version.",
     )
+
+    _read = model_validator(mode="before")(read_scored_model)
 
 
 class RegisteredModel(Contract):
@@ -271,7 +276,7 @@ class PromoteModelRequest(Contract):
 class Promotion(Contract):
     """The reply of PromoteModel: the state of a promotion. The initial state is also stored as `promotion.json`.
 
-    `before` is the exact content of the previous pointer. Only earlier releases wrote a `config`, or no `endpoint`.
+    `before` is the exact content of the previous pointer. `endpoint` is None if the task has none.
     """
 
     training_id: Identifier
@@ -279,10 +284,11 @@ class Promotion(Contract):
     version: int
     endpoint: str | None
     before: str | None = None
-    config: str | None = None
     #: `promotion.json` always has CHANGING. A reply has one of the other two, and `why` explains a rejection.
     state: Literal["CHANGING", "PROMOTED", "REJECTED"] = "CHANGING"
     why: str | None = None
+
+    _read = model_validator(mode="before")(read_promotion)
 
 
 class RejectModelRequest(Contract):
@@ -291,8 +297,8 @@ class RejectModelRequest(Contract):
     training_id: Identifier
     version: int
     why: str
-    #: The reply of the state before. The state machines of earlier releases do not pass it on.
-    decision: RegisteredModel | Promotion | None = None
+    #: The reply of the state before.
+    decision: RegisteredModel | Promotion
 
 
 class FailTrainingRequest(Contract):

@@ -17,10 +17,10 @@ from pydantic import Field
 
 from edgetrain.contracts.assessment import Caveats
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
-from edgetrain.contracts.earlier_wordings import is_earlier_caveat_on_clients
 from edgetrain.contracts.note_codes import NoteCodes, collect_codes, restore_codes
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 from edgetrain.contracts.tasks import Kind, TensorSpec
+from edgetrain.migrations.records.wordings import is_earlier_caveat_on_clients
 from edgetrain.notes import Note
 
 #: In place of a data set's id, if the operator has no data.

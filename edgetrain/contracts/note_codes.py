@@ -11,7 +11,7 @@ from typing import Annotated
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract
-from edgetrain.contracts.earlier_wordings import recognise_earlier_note
+from edgetrain.migrations.records.wordings import read_note
 from edgetrain.notes import Note, NoteCode
 
 
@@ -40,11 +40,10 @@ def collect_codes(sentences: Sequence[str]) -> dict[int, StoredCode]:
 def restore_codes(sentences: Sequence[str], codes: Mapping[int, StoredCode]) -> tuple[str, ...]:
     """Return stored sentences, as a `Note` if they have a code.
 
-    A record without any codes may come from an earlier release, which stored none. Its sentences are then recognised by
-    their wording.
+    If a record has no codes at all, the reader of stored wordings gives them.
     """
     if not codes:
-        return tuple(map(recognise_earlier_note, sentences))
+        return tuple(map(read_note, sentences))
     restored = list(sentences)
     for position, sentence in enumerate(sentences):
         if (stored := codes.get(position)) is not None:

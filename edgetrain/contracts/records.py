@@ -4,10 +4,6 @@
 its defaults, and the ids of the data and the program. `RunRow` is the run's row in the state table, which changes as
 the run proceeds. The records of single rounds are in `rounds.py`.
 
-`optional` and `exclude_if` leave a field out of the JSON while it has its default. Earlier releases refuse unknown
-fields, and so can still read the record of a run that uses no newer feature. In the remarks on fields, "earlier
-versions" are such releases of Edgetrain, and not versions of a model.
-
 A *trainer* is a task's own training code. A *learner*, such as boosted trees, is computed from sums over the examples.
 An *evaluation* is a run without rounds, which only measures a version.
 """
@@ -15,7 +11,7 @@ An *evaluation* is a run without rounds, which only measures a version.
 from collections.abc import Iterable
 from typing import Literal
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from edgetrain.contracts.assessment import Caveats, PublishedResult
 from edgetrain.contracts.base import LIVE_VERSION, Contract, Identifier, RoundNumber, Sha256, optional
@@ -32,6 +28,7 @@ from edgetrain.contracts.tasks import Carried, Thresholds
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.training_settings import ClientSettings, RunDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
+from edgetrain.migrations.records.runs import read_run, read_run_promotion
 
 ComparedAt = Literal["devices", "sites", "nowhere"]
 
@@ -52,6 +49,8 @@ class RunPromotion(Contract):
         "Why the version was not promoted, if it was not found to be worse."
     )
     cause: str | None = optional("Why devices or sites have not measured a version. Only administrators get it.")
+
+    _read = model_validator(mode="before")(read_run_promotion)
 
     def words(self, version: int | None) -> str:
         """Describe the decision without a final full stop."""
@@ -95,7 +94,7 @@ class RunRow(Contract):
     #: True if sites or devices report the metrics of each round's model, which they do in the next round.
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
     promotion: RunPromotion | None = optional("The decision about `model_version`, if the run has `promote`.")
-    #: Copies from the run's records, by which the list of runs is searched and sorted. Earlier versions wrote neither.
+    #: Copies from the run's records, by which the list of runs is searched and sorted.
     strategy: str | None = optional("The name of the strategy, or of the learner.")
     result: RowResult | None = optional("The main metric of the last round that was measured.")
     deleted_at: str | None = optional("When `edgetrain prune` deleted the run. Only its records are left.")
@@ -119,6 +118,7 @@ class MeasuredAs(Contract):
 class RunRecord(Contract):
     """`run.json`: the run's input with all defaults filled in, and the exact versions that the run uses."""
 
+    format: Literal[2]
     run_id: Identifier
     task: Identifier
     input: RunInput
@@ -134,8 +134,8 @@ class RunRecord(Contract):
     created_at: str
     # The release of Edgetrain that has started the run.
     code_version: str
-    #: The number of clients in the data. Earlier versions did not write it.
-    clients: int | None = None
+    #: The number of clients in the data, if it is known.
+    clients: int | None
     #: How updates are masked, if the run has secure aggregation.
     masks: Masks | PeerMasks | None = Field(default=None, exclude_if=lambda masks: masks is None)
     #: The size of the model, if the run is private and has secure aggregation.
@@ -143,17 +143,19 @@ class RunRecord(Contract):
     #: The task's defaults for runs, with which the input was filled in.
     defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
     #: In a private run: whether its task and metrics come from public data or have noise.
-    #: Earlier versions did not write it.
+    #: If that is unknown, its rounds have their own epsilon, but its models have none.
     origins: RunOrigins | None = optional()
+    #: With an adaptive clip norm: how much one client can change the count of the updates below that norm.
+    count_sensitivity: float = Field(gt=0, le=1)
+    #: True if a private run charges each device only for the rounds in which it has taken part.
+    counts_device_rounds: bool
     trainer: Sha256 | None = optional("The hash of the task's code, if it has its own trainer.")
     trainer_settings: TrainerSettings = None
     learner: LearnerSpec | None = optional("The task's learner, such as trees, if it has one.")
-    min_group: int | None = optional(
-        "With a learner: the fewest examples behind a threshold. Runs of earlier versions had no minimum.", ge=1
-    )
-    client_means: tuple[str, ...] | None = optional(
-        "With a trainer: the metrics that are means over clients. Earlier versions did not write it."
-    )
+    #: With a learner: the fewest examples behind a threshold.
+    min_group: int = Field(ge=1)
+    #: The metrics that are means over clients. Only a trainer has such.
+    client_means: tuple[str, ...] | Literal["all"]
     #: What clients need for the run's program (`edgetrain.federated.protocol.features`).
     program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     #: With `example_privacy`: how the task and the base version have already used the examples.
@@ -189,8 +191,12 @@ class RunRecord(Contract):
     divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)
     #: True if whole clients are the test set, and each of them is in one of these halves.
     divides_test_clients: bool = Field(default=False, exclude_if=lambda divides: not divides)
-    #: True if the run publishes an earlier round after a decline. Runs of earlier releases never do.
+    #: True if the run publishes an earlier round after a decline.
     may_go_back: bool = Field(default=False, exclude_if=lambda may: not may)
+    #: Fields of the input whose default has changed since the run's start. An input without them gets the run's values.
+    frozen_defaults: tuple[Literal["round_timeout_seconds"], ...] = ()
+
+    _read = model_validator(mode="before")(read_run)
 
     @property
     def trains_at_owners(self) -> bool:
@@ -229,7 +235,9 @@ class RunRecord(Contract):
         # A run's start raises the default of `max_examples` if an imported client has more examples.
         if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
             filled = filled.model_copy(update={"max_examples": self.input.max_examples})
-        # Earlier releases did not store `keep` `last`, which was their default.
+        frozen = {name: getattr(self.input, name) for name in set(self.frozen_defaults) - given.model_fields_set}
+        filled = filled.model_copy(update=frozen)
+        # In a run that cannot go back, the default of `keep` is the same as `last`.
         if not self.may_go_back and "best" not in (given.keep, self.input.keep):
             filled = filled.model_copy(update={"keep": self.input.keep})
         # The run's own value is taken if the input agrees with it, or leaves open what had a default.
@@ -246,11 +254,8 @@ class RunRecord(Contract):
 
     @property
     def exposes_values(self) -> bool:
-        """Return whether the models of the run's rounds can contain the values of single examples.
-
-        That is so for trees that were grown without a `min_group`, as earlier releases did.
-        """
-        return self.method == Trees.name and self.min_group is None and not self.input.is_evaluation
+        """Return whether the models of the run's rounds can contain the values of single examples."""
+        return self.method == Trees.name and self.min_group == 1 and not self.input.is_evaluation
 
     @property
     def has_dp_sgd(self) -> bool:
@@ -264,14 +269,8 @@ class RunRecord(Contract):
         return self.input.privacy is not None or self.input.example_privacy is not None
 
     def means_among(self, metrics: Iterable[str]) -> tuple[str, ...]:
-        """Return those of `metrics` that are means of the clients' values.
-
-        Records of earlier releases do not list them. In such a run, they are all metrics that the clients of a trainer
-        have reported.
-        """
-        if self.client_means is None:
-            return tuple(metrics) if self.trainer is not None and self.is_reported else ()
-        return tuple(name for name in metrics if name in self.client_means)
+        """Return those of `metrics` that are means of the clients' values."""
+        return tuple(name for name in metrics if self.client_means == "all" or name in self.client_means)
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
         """Return how many updates a round needs: `RunInput.quorum_of`, or more if secure aggregation requires it."""

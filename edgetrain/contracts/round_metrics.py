@@ -10,9 +10,6 @@ without a better score or a lower loss. A run without `keep` goes back to an ear
 
 In a *personalised* run, each client also has its own model. A detector reports the boxes whose score reaches
 `min_score`, and counts those below `doubt_score` as doubtful, and thus worth labelling.
-
-`optional` and `exclude_if` leave a field out of the JSON while it has its default, because earlier releases refuse
-fields that they do not know.
 """
 
 from collections.abc import Mapping

@@ -10,8 +10,7 @@ Each file is written only once, so a step that runs twice continues with the fir
 records of measuring the model.
 
 The steps are in `edgetrain/server/rounds/`. In these records, `key` and `version_id` locate an object and its version
-in S3, and fields that end in `_at` are seconds since 1970. `optional` and `exclude_if` omit a field from the JSON while
-it has its default, because earlier releases refuse fields that they do not know.
+in S3, and fields that end in `_at` are seconds since 1970.
 """
 
 from typing import Final, Literal, Self
@@ -200,7 +199,7 @@ class PricedFunctions(Contract):
     architecture: Literal["x86_64", "arm64"] = Field(
         default="x86_64", exclude_if=lambda architecture: architecture == "x86_64"
     )
-    #: The settings `client_memory_size` and `server_memory_size`. Earlier versions did not write them.
+    #: The settings `client_memory_size` and `server_memory_size`.
     client_mb: int = Field(default=limits.LAMBDA_VCPU_MB, ge=1, exclude_if=lambda mb: mb == limits.LAMBDA_VCPU_MB)
     server_mb: int = Field(default=limits.LAMBDA_VCPU_MB, ge=1, exclude_if=lambda mb: mb == limits.LAMBDA_VCPU_MB)
 
@@ -237,7 +236,7 @@ class TileResult(Contract):
     """The record of one tile's partial sum, which is the object at `key`.
 
     That object is raw little-endian int64: the tensors in the global model's order, then the whole parts of statistics
-    (`edgetrain.federated.sums.large_numbers`). Earlier releases wrote no whole parts, and no `size`.
+    (`edgetrain.federated.sums.large_numbers`).
 
     For a robust rule it is the combination of all updates for the tile's parameters, as raw little-endian float64.
     The other fields describe the tile's own updates in either case.
@@ -247,6 +246,7 @@ class TileResult(Contract):
     key: str
     version_id: str
     sha256: Sha256
+    #: None stands for eight bytes for each parameter, and so for no whole parts.
     size: int | None = None
     examples: int = Field(ge=0)
     # The sum of the accepted updates' weights in the mean: their examples, or 1 each with uniform weighting.
@@ -273,7 +273,7 @@ class ClosedRound(Contract):
 
     Three checksums chain a run's records. `previous_sha256` is that of the previous round's `closed.json`,
     or of `run.json` in the first round. `cohort_sha256` and `sealed_sha256` are those of this round's `cohort.json` and
-    `sealed.json`. Earlier versions wrote none.
+    `sealed.json`.
     With secure aggregation, `masks` points to the mask keeper's answer,
     which is needed to unmask the sum of the updates.
     """
@@ -292,9 +292,9 @@ class ClosedRound(Contract):
     #: What the strategy carries into the next round, such as its moments.
     state: tuple[StatePointer, ...] = ()
     privacy: SpentPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
-    previous_sha256: Sha256 | None = None
-    cohort_sha256: Sha256 | None = None
-    sealed_sha256: Sha256 | None = None
+    previous_sha256: Sha256
+    cohort_sha256: Sha256
+    sealed_sha256: Sha256
     masks: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)
     #: As in `sealed.json`.
     missing_devices: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)

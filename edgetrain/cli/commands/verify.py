@@ -126,8 +126,3 @@ def _show(document: "VerifiedRunDocument") -> None:
         console.result(f"verified: {len(document.rounds)} rounds, head {document.head_sha256}")
         if any(round_.is_summed for round_ in document.rounds):
             console.note("The noise was not recomputed: add --noise if you may read its secret.")
-        if not document.chained:
-            console.note(
-                "Some rounds come from a version without a hash chain of records: "
-                "changes to their cohorts may go undetected."
-            )

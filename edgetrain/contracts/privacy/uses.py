@@ -23,6 +23,7 @@ from typing import Final, Literal, Self
 from pydantic import Field, model_validator
 
 from edgetrain.contracts.base import Contract, Identifier, optional
+from edgetrain.migrations.records.runs import read_share
 
 DEFAULT_DELTA: Final = 1e-5
 #: Where something comes from: it is known without the clients' data,
@@ -34,7 +35,7 @@ class RunShare(Contract):
     """A run's use of the data: a number of rounds with this noise, and `measurements` of a metric with `metric_noise`.
 
     Each round has a sample of the imported clients, of this probability. A device is not drawn, and takes
-    part in at most `device_rounds`. `clients` says which of the two kinds train; earlier versions did not write it.
+    part in at most `device_rounds`. `clients` says which of the two kinds train.
     `reserved` is the number of rounds for which the budget keeps room while the run is in progress.
     """
 
@@ -42,11 +43,13 @@ class RunShare(Contract):
     rounds: int = Field(ge=1)
     noise_multiplier: float = Field(gt=0)
     sampling_probability: float = Field(gt=0, le=1)
-    clients: Literal["imported", "devices", "both"] | None = optional()
+    clients: Literal["imported", "devices", "both", "unknown"]
     device_rounds: int | None = optional(ge=0)
     metric_noise: float | None = optional(gt=0)
     measurements: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
     reserved: int | None = optional(ge=1)
+
+    _read = model_validator(mode="before")(read_share)
 
     @property
     def has_devices(self) -> bool:
@@ -57,9 +60,9 @@ class RunShare(Contract):
     def rounds_of_a_device(self) -> int:
         """Return the most rounds of this run in which one device can have taken part.
 
-        A record of an earlier release lacks `clients`. Its run is assumed to have had devices if it drew no sample.
+        A run with unknown clients is assumed to have had devices if it drew no sample.
         """
-        if self.clients is None:
+        if self.clients == "unknown":
             return self.rounds if self.sampling_probability == 1 else 0
         if self.clients == "imported":
             return 0

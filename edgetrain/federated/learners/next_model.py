@@ -43,8 +43,8 @@ def make_learned_model(
         # A partial sum's file is only its int64 numbers, little-endian, so it is read into the array's bytes.
         partial.read_into(0, addend.data.cast("B"))
         total += addend
-    # `min_group` is the fewest examples on which a threshold may be based. Runs of earlier versions have none.
-    step = Step(round_number, run.input.seed, run.min_group or 1)
+    # `min_group` is the fewest examples on which a threshold may be based.
+    step = Step(round_number, run.input.seed, run.min_group)
     model = weights.read_tensors(base)
     if record_counts is not None and (counts := learner.count_columns(model, total, step)) is not None:
         record_counts(counts)

@@ -138,7 +138,9 @@ def calibrate_noise(epsilon: float, delta: float, sampling_probability: float, r
         ExtraMissing: dp-accounting is not installed.
         ValueError: even the largest noise does not suffice.
     """
-    share = RunShare(run_id="any", rounds=rounds, noise_multiplier=1, sampling_probability=sampling_probability)
+    share = RunShare(
+        run_id="any", rounds=rounds, noise_multiplier=1, sampling_probability=sampling_probability, clients="imported"
+    )
     return _calibrate_share(share, epsilon, delta).noise_multiplier
 
 

@@ -14,8 +14,8 @@ With b of n clients below C, m expected clients, and the standard deviation t of
 The count is a Gaussian mechanism, which shares the round's noise multiplier z: the sum gets (z^-2 - t^-2)^(-1/2).
 
 - Neighbouring relation: one client's update is replaced by zeros, as in `private_sums`.
-- Sensitivity: 1, because zeros are below any norm. Theorem 1 has 1/2, for an absent client;
-  runs that an `earlier` version began keep that.
+- Sensitivity: 1, because zeros are below any norm. Theorem 1 has 1/2, for an absent client.
+  A run's record has the value that it uses.
 - Sampling: that of the round.
 - Accountant: `accounting`, for which count and sum together are one mechanism with the noise multiplier z.
 - Test: `test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros`.
@@ -43,6 +43,8 @@ MAX_CLIP_NORM = 1e4
 CLIPPED_FRACTION: Final = 1 - 2.0**-20
 #: An update below this smaller fraction cannot have been scaled. So the server counts unclipped updates by their norms.
 UNCLIPPED_FRACTION: Final = 1 - 2.0**-16
+#: One client changes the count by at most this much.
+COUNT_SENSITIVITY: Final = 1.0
 #: The count's noise is an integer, so the count is kept in units of 1 / COUNT_STEPS clients to make that fine enough.
 COUNT_STEPS: Final = 2**20
 #: Decimal arithmetic with 50 digits, for an exponential function that is the same on every machine.
@@ -72,18 +74,16 @@ def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float
     return sum(norm < UNCLIPPED_FRACTION * cohort.privacy.clip_norm for norm in norms)
 
 
-def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
+def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, sensitivity: float) -> float:
     """Return the noise multiplier for the sum of the updates.
 
     With an adaptive clip norm it is larger than the round's, because the count uses a part of the privacy budget.
-
-    `earlier` means that an earlier version of Edgetrain began the run.
+    `sensitivity` is that of the count.
     """
     noise = privacy.noise_multiplier
     if settings.clip_norm != ADAPTIVE:
         return noise
-    # For an `earlier` run the count's sensitivity is 1/2, so its noise multiplier is twice its deviation.
-    count_noise = _choose_count_noise(privacy, earlier=earlier) * (2 if earlier else 1)
+    count_noise = _choose_count_noise(privacy, sensitivity) / sensitivity
     return 1 / sqrt(1 / (noise * noise) - 1 / (count_noise * count_noise))
 
 
@@ -93,30 +93,28 @@ def adapt_clip_norm(
     unclipped: int,
     clients: int,
     seed: bytes,
-    *,
-    earlier: bool = False,
+    sensitivity: float,
 ) -> float:
     """Return the clip norm of the next round. One that is not adaptive is returned unchanged.
 
     `unclipped` and `clients` are the b and n of the formula above: of the round's accepted updates, those below its
-    norm, and all. The count's noise is drawn from the secret `seed`. For `earlier`, see `compute_sum_noise`.
+    norm, and all. The count has this `sensitivity`, and its noise is drawn from the secret `seed`.
     """
     if settings.clip_norm != ADAPTIVE:
         return privacy.clip_norm
     # This is 2 (b - n / 2), which is whole: each client adds 1 or -1. So the noise is doubled, too, and `share` halves
     # both again.
     steps = (2 * unclipped - clients) * COUNT_STEPS
-    steps += int(discrete_gaussian(seed, 0, 1, 2 * _choose_count_noise(privacy, earlier=earlier) * COUNT_STEPS)[0])
+    steps += int(discrete_gaussian(seed, 0, 1, 2 * _choose_count_noise(privacy, sensitivity) * COUNT_STEPS)[0])
     share = TARGET_QUANTILE + steps / (2 * COUNT_STEPS * privacy.expected_clients)
     # Decimals are rounded identically on every machine; math.exp is not.
     norm = privacy.clip_norm * float(EXACT.exp(Decimal(-LEARNING_RATE * (share - TARGET_QUANTILE))))
     return min(max(norm, MIN_CLIP_NORM), MAX_CLIP_NORM)
 
 
-def _choose_count_noise(privacy: RoundPrivacy, *, earlier: bool) -> float:
+def _choose_count_noise(privacy: RoundPrivacy, sensitivity: float) -> float:
     """Return t, the deviation of the count's noise: the paper's twentieth of the expected clients, or more.
 
-    It is at least twice the round's noise multiplier z, because the sum's (z^-2 - t^-2)^(-1/2) needs t > z. In an
-    `earlier` run, 2 t takes the place of t in that formula, so t only has to reach z.
+    The count's noise multiplier, t / `sensitivity`, is at least twice the round's z. The sum needs it above z.
     """
-    return max(privacy.expected_clients / 20, privacy.noise_multiplier * (1 if earlier else 2))
+    return max(privacy.expected_clients / 20, privacy.noise_multiplier * 2 * sensitivity)

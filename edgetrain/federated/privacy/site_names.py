@@ -12,7 +12,6 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.contracts.earlier_wordings import anonymize_earlier_audience
 from edgetrain.contracts.records import RunPromotion
 
 #: The entry of a lineage that names the sites, separated by commas, and the one that replaces it.
@@ -44,9 +43,8 @@ def choose_signature_file(stored: bytes, offered: bytes) -> str:
 
 def anonymize_promotion(promotion: RunPromotion) -> RunPromotion:
     """Return the outcome of a run's promotion without the fields that may name sites."""
-    # `anonymous_audience` is missing if the audience names no sites, or if an earlier release wrote the record. The
-    # fallback removes the names from such an earlier wording.
-    audience = promotion.anonymous_audience or anonymize_earlier_audience(promotion.audience)
+    # `anonymous_audience` is missing if the audience names no sites.
+    audience = promotion.anonymous_audience or promotion.audience
     return promotion.model_copy(update={"audience": audience, "anonymous_audience": None, "cause": None})
 
 

@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from edgetrain.migrations.deployment.endpoint_configs import promoted_configs
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.server.state.central.promotions import promoted_configs
 from edgetrain.storage.s3 import delete_objects
 
 #: Shortest waiting period that KMS allows before it deletes a key.

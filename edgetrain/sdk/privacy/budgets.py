@@ -110,8 +110,7 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
                 **alone(share).model_dump(exclude={"delta"}),
                 # `reserved` includes the rounds that are counted already.
                 reserved_rounds=(share.reserved or 0) - share.rounds if share.run_id in running else 0,
-                # Earlier releases did not store this field.
-                is_earlier=share.clients is None,
+                is_earlier=share.clients == "unknown",
             )
             for share in budget.runs
         ),

@@ -237,9 +237,7 @@ class VerifiedRound(Document):
     recomputed: bool = Field(
         description="True if record, model and state were recomputed from the updates with identical bits."
     )
-    chained: bool = Field(
-        description="True if the record has the SHA-256 of the previous records (those of older versions do not)."
-    )
+    chained: bool = Field(description="True if the record could be read, with the SHA-256 of the previous records.")
     closed_sha256: Sha256 | None = Field(description="SHA-256 of the round's closed.json; null if it is missing.")
     is_summed: bool = Field(
         default=False,
@@ -256,10 +254,10 @@ class VerifiedRound(Document):
 class FindingDocument(Document):
     """An object that is missing, altered or different."""
 
-    code: Literal["missing", "unreadable", "altered", "chain", "differs"] = Field(
+    code: Literal["missing", "unreadable", "altered", "differs"] = Field(
         description=(
             "The object is missing; is not a valid record; differs from its recorded SHA-256; "
-            "does not refer to the previous record; or differs from the recomputed one."
+            "or differs from the recomputed one."
         )
     )
     key: str = Field(description="Key in RunsBucket, or in ModelsBucket if it starts with programs/.")

@@ -20,7 +20,6 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
-from edgetrain.contracts.earlier_wordings import is_earlier_postponement
 from edgetrain.ids import is_id, run_id_from
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.causes import failure_of
@@ -71,17 +70,9 @@ def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clo
     has_tried_promotion = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
     end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
     # A version that awaits its stages is only postponed, and so does not count in the metric of rejections.
-    if not _awaits_stages(request):
+    if not (isinstance(request.decision, RegisteredModel) and request.decision.awaits_stages):
         stores.measures.add("RejectModelRejected", reason="EndpointFailed" if has_tried_promotion else "WorseThanLive")
     return TrainingRequest(training_id=request.training_id)
-
-
-def _awaits_stages(request: RejectModelRequest) -> bool:
-    """Return whether the version is only held back until its roll-out has passed all stages."""
-    # An execution that began before an upgrade passes no `decision`, so only the wording of its reason shows this.
-    if request.decision is None:
-        return is_earlier_postponement(request.why)
-    return isinstance(request.decision, RegisteredModel) and request.decision.awaits_stages
 
 
 def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: Clock = time.time) -> RunFailure:

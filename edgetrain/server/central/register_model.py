@@ -64,8 +64,6 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
-        # `golden` is a self-test for devices. Only the jobs of earlier releases have written one.
-        golden = trained.listed.golden
         # Only a detector has this: the score below which a detection counts as doubtful.
         doubt_score = trained.listed.doubt_score
         # The job's own metrics only add to those that ScoreModel has measured on the exported model.
@@ -82,7 +80,6 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
             **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
             **(scored.quality.to_lineage() if scored.quality else {}),
         },
-        golden=golden,
     )
     if scored.yardstick is not None:
         record_yardstick(stores.models, training.task, version, scored.yardstick)

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import SeenPicture
+from edgetrain.contracts.central import ImageChoice
 from edgetrain.contracts.results import ShownPart
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element
@@ -24,7 +25,11 @@ MAX_NAMED: Final = 4
 
 
 def seen(
-    images: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
+    images: Sequence[SeenPicture],
+    part: ShownPart,
+    files: Mapping[int, bytes],
+    labels: Sequence[str],
+    choice: ImageChoice = "worst",
 ) -> Markup | None:
     """Build the section; None if there are no `files` of the images.
 
@@ -33,13 +38,13 @@ def seen(
         part: Whether they are from the test set or the validation set.
         files: The PNG of each image by its row.
         labels: The names of the classes.
+        choice: How the images were chosen.
     """
     shown = [image for image in images if image.row in files]
     if not shown:
         return None
     which = f"The {numbers.counted(len(shown), f'{part} image')} with most missed objects and wrong boxes"
-    # Earlier releases counted no errors, and kept the first images instead of the worst.
-    if shown[0].missed is None:
+    if choice == "first":
         which = f"The first {numbers.counted(len(shown), 'image')} of the test set"
     return section(
         "pictures",

@@ -63,9 +63,7 @@ def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: 
         return []
     sigma = 0.0  # clients have already added their noise
     if cohort.privacy.where == "server":
-        # A run without `origins` was begun by an earlier release, which divided the noise differently between the sum
-        # and the count for an adaptive clip norm.
-        noise = compute_sum_noise(run.input.privacy, cohort.privacy, earlier=run.origins is None)
+        noise = compute_sum_noise(run.input.privacy, cohort.privacy, run.count_sensitivity)
         sigma = compute_noise_deviation(cohort.privacy.clip_norm, noise, cohort.number_format, spec.parameters)
     # With a `sigma` of 0, this is all zeros. The tensors in `spec.statistics` stay with the clients, and get no noise.
     return [Noise(derive_seed(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]
@@ -102,5 +100,5 @@ def compute_spent_privacy(
     unclipped = sum(count for count, _ in counts)
     clients = sum(count for _, count in counts)
     seed = derive_seed(secret, "count", cohort.round)
-    norm = adapt_clip_norm(settings, privacy, unclipped, clients, seed, earlier=run.origins is None)
+    norm = adapt_clip_norm(settings, privacy, unclipped, clients, seed, run.count_sensitivity)
     return SpentPrivacy(epsilon=privacy.epsilon, delta=privacy.delta, next_clip_norm=norm, model=privacy.model)

@@ -10,8 +10,8 @@ There are two limits. A run's input may limit the run's own epsilon, and the tas
 limits that of all its runs together. The step's result is a `ReservedRound` in RunsBucket, which later steps read.
 
 A run's `origins` say what else its models depend on: the `earlier` uses of the data by the task's column statistics and
-by base versions, or the reason why the models are `unprotected` and have no epsilon. Runs that earlier releases began
-have no `origins`, and their rounds' records have no `model`.
+by base versions, or the reason why the models are `unprotected` and have no epsilon. If they are unknown, the rounds'
+records have no `model`.
 """
 
 import hashlib
@@ -136,7 +136,7 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
     """Return the run's entry for the privacy accountant, as it was before this round.
 
     Usually the previous round's record has it. Otherwise it is computed from the run's input: in the first round, which
-    calibrates the noise to the run's epsilon, and in a run that an earlier release began.
+    calibrates the noise to the run's epsilon, and in a run whose origins are unknown.
 
     `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
     """
@@ -147,11 +147,10 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
         noise = {"epsilon": None, "noise_multiplier": before.noise_multiplier}
         run_input = run_input.model_copy(update={"privacy": run_input.privacy.model_copy(update=noise)})
     share = share_of_run(run.run_id, run_input, clients, run.origins)
-    # An earlier release began the run, so its share keeps the old form, which does not name its kinds of client.
-    # Devices are not sampled, so they are charged for every round, with a probability of 1.
-    if run.origins is None:
+    if not run.counts_device_rounds:
+        # Devices are not sampled, so they are charged for every round, with a probability of 1.
         probability = 1.0 if run_input.devices else share.sampling_probability
-        return share.model_copy(update={"clients": None, "sampling_probability": probability})
+        return share.model_copy(update={"clients": "unknown", "sampling_probability": probability})
     # The planned share includes the run's measurement, which `_reserve_round` adds only when it is due.
     return share.model_copy(update={"measurements": 0})
 

@@ -33,6 +33,7 @@ from edgetrain.contracts import (
     StartRunRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
+from edgetrain.federated.privacy.clipping import COUNT_SENSITIVITY
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import list_program_features
@@ -171,9 +172,7 @@ def _build_run_record(
     # With `counts_own_data`, only the trainer's results reveal a client's number of examples.
     if needs_total_examples and not spec.counts_own_data:
         total_examples = sum(member.num_examples for member in index.clients)
-    client_means = None
-    if spec.trainer is not None:
-        client_means = _list_averaged_metrics(checked, is_simulated=stores.is_simulated)
+    client_means = () if spec.trainer is None else _list_averaged_metrics(checked, is_simulated=stores.is_simulated)
     base_result = None
     # A run without rounds compares its result with the one that its version was published with. With other thresholds,
     # the two would not be comparable.
@@ -182,6 +181,7 @@ def _build_run_record(
     # Without a validation set, half of the test set chooses the best round, and the other half gives the metrics.
     divides_test_set = run_input.keep == "best" and index.validation is None
     record = RunRecord(
+        format=2,
         run_id=run_id,
         task=run_input.task,
         input=run_input,
@@ -205,11 +205,13 @@ def _build_run_record(
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
         learner=spec.learner,
-        min_group=None if spec.learner is None else limits.MIN_GROUP,
+        min_group=limits.MIN_GROUP,
         trainer_settings=spec.select_trainer_settings(client),
         client_means=client_means,
         program_features=list_program_features(spec),
         origins=checked.origins,
+        count_sensitivity=COUNT_SENSITIVITY,
+        counts_device_rounds=True,
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
         masks_note=checked.masks_note,

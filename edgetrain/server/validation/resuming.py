@@ -1,7 +1,7 @@
 """Check that a request to resume a run or a central training has the settings with which it was started."""
 
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any
 
 from edgetrain.common.text.validation_errors import short
 from edgetrain.contracts import Contract, RunInput, RunRecord
@@ -9,15 +9,12 @@ from edgetrain.errors import RunInputDiffers
 from edgetrain.server.validation.inputs import Input, check_rounds, parse_input
 from edgetrain.server.validation.learners import check_learner_rounds
 
-#: Defaults that have changed. A run that has one of them is still resumed by an input without the field.
-EARLIER_DEFAULTS: Final = {"round_timeout_seconds": 600}
-
 
 def check_resumable(record: RunRecord, given: Any) -> RunInput:
     """Check that the input `given` can resume a stored run, and return it with that run's defaults filled in.
 
     The input must equal the stored one, except that it may ask for more rounds. Only that change is checked against the
-    current limits, so a run that an earlier version accepted can still be resumed.
+    current limits, so a run can still be resumed if these have become stricter.
 
     Raises:
         InvalidRunInput: the input differs and would be invalid for a new run too, or it asks for too many rounds.
@@ -31,11 +28,7 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         wanted = parse_input({**given, "max_concurrency": original.max_concurrency}, stored=True)
     # Unset fields get the values that they had at the run's start, even if the task or its data have changed since.
     wanted = record.fill_defaults(wanted)
-    inherited: dict[str, Any] = {
-        name: default
-        for name, default in EARLIER_DEFAULTS.items()
-        if name not in wanted.model_fields_set and getattr(original, name) == default
-    }
+    inherited: dict[str, Any] = {}
     if wanted.accept_interface_change is None:  # keep the choice made when the run started
         inherited["accept_interface_change"] = original.accept_interface_change
     is_longer = wanted.rounds > original.rounds

@@ -106,6 +106,7 @@ class PlayedRun:
         given = RunInput.model_validate({**document, "run_id": run_id})
         run = cls(federation, run_id, arn, given)
         record = RunRecord(
+            format=2,
             run_id=run_id,
             task=given.task,
             input=given,
@@ -117,6 +118,11 @@ class PlayedRun:
             execution_arn=arn,
             created_at=CREATED,
             code_version="0",
+            clients=None,
+            count_sensitivity=1,
+            counts_device_rounds=True,
+            min_group=10,
+            client_means=(),
         )
         write_record(federation.runs, keys.run_record(run_id), record)
         federation.state_table.create_run(
@@ -194,6 +200,9 @@ class PlayedRun:
             ),
             refused=tuple(self.refuse(number, name) for name in bad),
             examples=10 * len(accepted),
+            previous_sha256=DIGEST,
+            cohort_sha256=DIGEST,
+            sealed_sha256=DIGEST,
             train_loss=0.5,
             started_at=1000.0,
             closed_at=1001.0,

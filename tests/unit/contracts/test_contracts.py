@@ -60,6 +60,9 @@ RECORDS: list[Contract] = [
         train_loss=None,
         started_at=1.5,
         closed_at=3.25,
+        previous_sha256=SHA,
+        cohort_sha256=SHA,
+        sealed_sha256=SHA,
     ),
 ]
 

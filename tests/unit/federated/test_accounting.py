@@ -10,7 +10,7 @@ from scipy.stats import binom, norm
 
 from edgetrain.contracts import PrivacySettings, RoundPrivacy, RunShare, Uses
 from edgetrain.federated.privacy.accounting import calibrate_noise, compute_epsilon, compute_privacy_loss, plan_share
-from edgetrain.federated.privacy.clipping import adapt_clip_norm, compute_sum_noise
+from edgetrain.federated.privacy.clipping import COUNT_SENSITIVITY, adapt_clip_norm, compute_sum_noise
 from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise, compute_gaussian_epsilon
 from edgetrain.federated.privacy.noisy_means import compute_noisy_means
 from edgetrain.server.validation.inputs import parse_input
@@ -129,10 +129,12 @@ def test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros(clien
     )
 
     def log_norm(unclipped, seed):
-        return np.log(adapt_clip_norm(settings, privacy, unclipped, clients, seed.to_bytes(32)))
+        return np.log(adapt_clip_norm(settings, privacy, unclipped, clients, seed.to_bytes(32), COUNT_SENSITIVITY))
 
     of_count = np.std([log_norm(5, seed) for seed in range(300)]) / abs(log_norm(6, 0) - log_norm(5, 0))
-    assert (compute_sum_noise(settings, privacy) ** -2 + of_count**-2) ** -0.5 == pytest.approx(1.5, rel=0.04)
+    assert (compute_sum_noise(settings, privacy, COUNT_SENSITIVITY) ** -2 + of_count**-2) ** -0.5 == pytest.approx(
+        1.5, rel=0.04
+    )
 
 
 def test_a_mean_with_noise_has_the_noise_of_its_multiplier(monkeypatch):

@@ -10,8 +10,8 @@ import pytest
 from tests.helpers.project import ROOT, tracked_files
 
 PACKAGES = ("edgetrain", "lambdas", "stacks", "training_jobs")
-#: The one module that may know wordings, because it reads what earlier releases have stored or sent.
-EARLIER_WORDINGS = "contracts/earlier_wordings.py"
+#: The one module that may know wordings, because it reads what earlier releases have stored.
+EARLIER_WORDINGS = "migrations/records/wordings.py"
 #: Two words in a row. Names, keys, codes and most formats have none.
 PROSE = re.compile(r"[A-Za-z]{2}[,:;]? [A-Za-z]{2}")
 TEXT_METHODS = {

@@ -76,6 +76,9 @@ def test_a_round_that_is_closed_and_not_evaluated_has_no_metrics(federation, goi
         train_loss=None,
         started_at=1.0,
         closed_at=3.5,
+        previous_sha256=entry.sha256,
+        cohort_sha256=entry.sha256,
+        sealed_sha256=entry.sha256,
     )
     write_record(federation.runs, keys.closed_round("going", 1), closed)
     (round_,) = runs.read_run(federation, "going").rounds

@@ -71,7 +71,8 @@ def _images(facts: TrainingFacts) -> Markup | None:
     # Only a model that is not a detector has an `Assessment`. A detector's images are drawn with their boxes.
     if isinstance(scored.quality, Assessment):
         return worst_examples(scored.quality, facts.images, facts.data.test_row_owners)
-    return seen_images.seen(scored.pictures, scored.images_of, seen_images.select_images(facts.images), facts.labels)
+    files = seen_images.select_images(facts.images)
+    return seen_images.seen(scored.pictures, scored.images_of, files, facts.labels, scored.image_choice)
 
 
 def _lead(facts: TrainingFacts) -> str:

@@ -11,9 +11,8 @@ from typing import Literal
 
 #: missing: the object does not exist. unreadable: it is not a valid record.
 #: altered: its checksum differs from the recorded one.
-#: chain: a record does not name the previous record.
 #: differs: its content does not follow from the objects from which it was made.
-FindingCode = Literal["missing", "unreadable", "altered", "chain", "differs"]
+FindingCode = Literal["missing", "unreadable", "altered", "differs"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,7 +35,7 @@ class RoundVerdict:
     """The result of verifying one round.
 
     `recomputed` means that its model and state were recomputed, and equal the stored and the recorded ones. `chained`
-    means that its record has the checksums of the records before it. In a private round without access to the secret of
+    means that its record could be read, with the checksums of those before it. In a private round without the secret of
     its noise, only the sums were recomputed (`is_summed`). `deleted` says why updates or models were deleted on
     purpose, so that it can no longer be recomputed.
     """

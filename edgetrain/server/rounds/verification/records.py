@@ -65,8 +65,6 @@ class RecordChecker:
     def __init__(self, store: ObjectStore, findings: Findings) -> None:
         self._store = store
         self._findings = findings
-        # Whether any record so far has named the checksum of another.
-        self._chained = False
 
     def read[Record: Contract](self, key: str, kind: type[Record]) -> tuple[Record | None, str | None]:
         """Return the record and its SHA-256.
@@ -113,23 +111,11 @@ class RecordChecker:
             statistics = self._check_evaluated(run, closed, is_last=is_last)
         return RoundRecords(ChainLink(key, number, sha256), closed, cohort, sealed, statistics)
 
-    def _check_links(self, key: str, links: Sequence[tuple[ChainLink, str | None]]) -> None:
-        """Add a finding for each link whose SHA-256 differs from the one that the record under `key` names.
-
-        Rounds that were stored without a chain name no checksums, which is no finding. But once a record of the run has
-        any, every later one must have all.
-        """
-        named = [sha256 is not None for _, sha256 in links]
-        if not all(named) and (any(named) or self._chained):
-            self._findings.add(
-                "chain",
-                key,
-                f"{key} does not have the SHA-256 of all previous records: expected it, as in the other records",
-            )
-        self._chained = self._chained or any(named)
+    def _check_links(self, key: str, links: Sequence[tuple[ChainLink, str]]) -> None:
+        """Add a finding for each link whose SHA-256 differs from the one that the record under `key` names."""
         for link, sha256 in links:
             # A record that is missing has its own finding already.
-            if None not in (sha256, link.sha256) and sha256 != link.sha256:
+            if link.sha256 not in (None, sha256):
                 self._findings.add(
                     "altered",
                     link.key,

@@ -145,13 +145,11 @@ class _Verification:
     def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
         """Verify one round, and return its verdict."""
         closed = records.closed
-        # A record may lack these checksums. `chained` says only that it has all three; `RecordChecker` compares them.
-        links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
             round=number,
             updates=0 if closed is None else len(closed.updates),
             recomputed=self._recompute_and_compare(number, records),  # first, because it fills `_summed` and `_deleted`
-            chained=bool(links) and None not in links,
+            chained=closed is not None,
             closed_sha256=records.link.sha256,
             is_summed=number in self._summed,
             deleted=self._deleted.get(number),

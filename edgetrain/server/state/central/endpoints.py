@@ -17,7 +17,6 @@ from botocore.exceptions import ClientError, ConnectionError, HTTPClientError, R
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
 from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
-from edgetrain.contracts.earlier_wordings import recognise_earlier_example
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
 from edgetrain.ids import is_id
 from edgetrain.notes import Note
@@ -303,8 +302,7 @@ def _mistake(error: ClientError) -> tuple[str, str]:
     if problem.code == "not_a_detector":
         code = problem.code
     if problem.row is None or problem.fault is None:
-        # Containers of earlier releases send no `row`, so an error about one example is recognised by its wording.
-        return code, recognise_earlier_example(problem.message)
+        return code, problem.message
     # A `Note` is a string that also carries the row and the fault, so that a caller can name the example itself.
     return code, Note(problem.message, "unnamed_example", subject=problem.fault, amount=problem.row)
 

@@ -9,11 +9,10 @@ state machines' functions put together:
 3. `point` writes the pointer, on condition that no other process has changed it since step 1.
 
 Every function may be called twice, also concurrently: work that is done already is accepted. A `Manifest` describes a
-published version. *Earlier releases* are those of Edgetrain.
+published version.
 """
 
 import hashlib
-import re
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -35,12 +34,7 @@ from edgetrain.storage.failures import is_precondition, translated
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
-    from mypy_boto3_sagemaker import SageMakerClient
 
-#: Earlier releases promoted by creating an endpoint configuration. Its name has at most this many characters of the
-#: endpoint's name, followed by `OURS`: the version and eight hexadecimal digits.
-ENDPOINT_CHARACTERS: Final = 42
-OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
 #: The codes of `ServiceBusy` for an endpoint that is starting, loading a model, or full of other requests.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: A full endpoint has room only for moments, so a test is retried often, with short pauses. It is given up only after
@@ -48,8 +42,7 @@ STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 MIN_TRIES: Final = 5
 PATIENCE_SECONDS: Final = 15
 PAUSE_SECONDS: Final = 0.25
-#: The key in a pointer's S3 metadata that names the version which it replaced. This is not in the pointer's content,
-#: because containers of earlier releases would refuse a new field.
+#: The key in a pointer's S3 metadata that names the version which it replaced.
 PREVIOUS: Final = "previous-version"
 
 
@@ -178,18 +171,3 @@ class Promotions:
             pointer = self._read(task)
             return pointer is not None and pointer.version == version
         return True
-
-
-def promoted_configs(sagemaker: "SageMakerClient", endpoint: str) -> list[str]:
-    """Return the names of the configurations that promotions of earlier releases created for an endpoint.
-
-    No stack owns them, so `edgetrain remove` finds them with this function (`sdk/cloud/retained.py`).
-    """
-    prefix = _prefix(endpoint)
-    pages = sagemaker.get_paginator("list_endpoint_configs").paginate(NameContains=prefix)
-    names = (config["EndpointConfigName"] for page in pages for config in page["EndpointConfigs"])
-    return [name for name in names if name.startswith(prefix) and OURS.fullmatch(name.removeprefix(prefix))]
-
-
-def _prefix(endpoint: str) -> str:
-    return endpoint[:ENDPOINT_CHARACTERS].rstrip("-")

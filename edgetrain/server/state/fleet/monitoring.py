@@ -42,8 +42,8 @@ from edgetrain.contracts.drift import (
     Watch,
     WatchRow,
 )
-from edgetrain.contracts.earlier_wordings import is_earlier_summary_about
 from edgetrain.federated.fleet.drift import measure_change
+from edgetrain.migrations.records.wordings import is_earlier_summary_about
 from edgetrain.server.state.fleet.findings import FindingStore
 from edgetrain.storage.rows import TableRows
 

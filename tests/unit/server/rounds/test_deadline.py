@@ -77,6 +77,7 @@ def test_a_run_with_the_earlier_defaults_is_resumed_with_its_original_input() ->
     world.start(**given)
     record = json.loads(world.runs.get(keys.run_record(RUN)))
     record["input"] |= {"round_timeout_seconds": 600}
+    del record["format"], record["frozen_defaults"]
     world.runs.put(keys.run_record(RUN), json.dumps(record).encode())
     assert world.start("resumed", **given).more_rounds
     selected = world.select()

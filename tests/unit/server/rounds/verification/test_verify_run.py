@@ -140,11 +140,11 @@ def test_a_run_that_is_not_there(world: Federation, run_id: str) -> None:
         verify_run(world.stores.runs, world.stores.models, run_id)
 
 
-def test_rounds_from_before_the_chain(world: Federation) -> None:
-    """The rounds are recomputed nevertheless, and the verdict reports that they are not chained."""
+def test_a_run_whose_chain_was_taken_away_is_not_verified(world: Federation) -> None:
     take_chain_away(world)
     verdict = verify(world)
-    assert (verdict.findings, verdict.verified, verdict.chained) == ((), True, False)
+    assert found(verdict) == [("unreadable", keys.closed_round(RUN, number), number) for number in (1, 2, 3)]
+    assert (verdict.verified, verdict.chained) == (False, False)
 
 
 def take_chain_away(world: Federation) -> None:
@@ -360,7 +360,7 @@ def test_a_link_that_was_taken_away_is_named(world: Federation) -> None:
     for key in (keys.closed_round(RUN, 3), keys.evaluated_round(RUN, 3)):
         rewrite(world, key, lambda document: unchain(document.get("closed", document)))
     verdict = verify(world)
-    assert found(verdict) == [("chain", keys.closed_round(RUN, 3), 3)]
+    assert found(verdict) == [("unreadable", keys.closed_round(RUN, 3), 3)]
     assert not verdict.chained
 
 

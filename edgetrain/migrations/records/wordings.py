@@ -1,4 +1,4 @@
-"""Recognise the sentences that releases up to 0.8 have stored or sent without a code (ADR 28).
+"""Recognise the sentences that releases up to 0.8 have stored without a code (ADR 28).
 
 These wordings are frozen: they describe records and deployments that exist. Do not change one when you reword
 today's sentence, and do not build today's sentence from it.
@@ -27,19 +27,12 @@ EARLIER_NOTES: Final[tuple[tuple[str, NoteCode], ...]] = (
 EARLIER_SITE_NAMES: Final = r"was trained at the sites [^.]*"
 
 
-def recognise_earlier_note(sentence: str) -> str:
+def read_note(sentence: str) -> str:
     """Return a stored note or caveat with the code that it would get today; unchanged if it would get none."""
     for pattern, code in EARLIER_NOTES:
         if match := re.search(pattern, sentence, re.DOTALL):
             return Note(sentence, code, subject=match.groupdict().get("subject", ""))
     return sentence
-
-
-def recognise_earlier_example(message: str) -> str:
-    """Return an endpoint's error that has no `row` with its code, if it is about one example; otherwise unchanged."""
-    if found := re.fullmatch(r"the input, row (\d+)(.*)", message, re.DOTALL):
-        return Note(message, "unnamed_example", subject=found[2], amount=int(found[1]))
-    return message
 
 
 def advise_site_after_earlier_refusal(refusal: str) -> str:
@@ -49,16 +42,9 @@ def advise_site_after_earlier_refusal(refusal: str) -> str:
     )
 
 
-def anonymize_earlier_audience(audience: str | None) -> str | None:
+def anonymize_earlier_audience(audience: str) -> str:
     """Remove the names of sites from the `audience` of a promotion that has no `anonymous_audience`."""
-    if audience is None:
-        return None
     return re.sub(EARLIER_SITE_NAMES, "was trained at sites", audience)
-
-
-def is_earlier_postponement(why: str) -> bool:
-    """Return whether a request to RejectModel that has no `decision` is for a version that only awaits its stages."""
-    return why.startswith("its schedule promotes it after the last stage of its roll-out")
 
 
 def is_earlier_summary_about(summary: str, device: str) -> bool:
