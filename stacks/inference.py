@@ -23,7 +23,7 @@ from edgetrain.deployment.endpoint_settings import is_shared_updated_first
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
 from edgetrain.server.api.messages import Labels
 from stacks.packaging.serving import ServingArtifacts
-from stacks.references import keep_earlier_outputs, look_up
+from stacks.references import look_up
 from stacks.serving import Serving
 
 #: The version under which a model that comes with the template is registered (training_jobs/serve/versions.py).
@@ -107,7 +107,7 @@ class InferenceStack(Stack):
             endpoints[task] = Endpoint(endpoint.name, endpoint.arn, first)
             # All endpoints share the account's quota of concurrency, so an update has to shrink existing endpoints
             # before it adds others. With many tasks, the shared endpoint makes room for theirs. With few, theirs go
-            # first, because after a release without a shared endpoint they hold the whole quota.
+            # first, because they may hold the whole quota until their shares are lowered.
             if is_shared_updated_first(len(serving.tasks)):
                 endpoint.resource.node.add_dependency(shared.resource)
             else:
@@ -117,9 +117,6 @@ class InferenceStack(Stack):
                 self._add_output(f"{name}Task", task)
         self.endpoints = endpoints
         self.shared = Endpoint(shared.name, shared.arn, None)
-        every = (*endpoints.values(), self.shared)
-        # Earlier releases read these values from outputs, which a failed upgrade needs in order to roll back.
-        keep_earlier_outputs(self, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
 
     def _add_output(self, name: str, value: str) -> None:
         """Add a CloudFormation output with exactly `name` as its logical id."""

@@ -13,12 +13,10 @@ import json
 from collections.abc import Iterable
 from typing import Final
 
-from aws_cdk import CfnOutput, CfnParameter, Fn, Stack
+from aws_cdk import CfnParameter, Fn, Stack
 from aws_cdk import aws_ssm as ssm
-from constructs import Construct
 
-#: With ARNs of 120 characters, the joined values of one parameter stay below 1,024 characters. Another number would
-#: change the groups, and so the names of the outputs that earlier templates read.
+#: With ARNs of 120 characters, the joined values of one parameter stay below 1,024 characters.
 VALUES_PER_PARAMETER: Final = 8
 SEPARATOR: Final = ","
 
@@ -41,8 +39,6 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
             joined = Fn.join(SEPARATOR, group)
             description = "Edgetrain: names of this stack's resources, for the templates of other stacks"
             ssm.CfnParameter(source, f"Names{digest}", name=name, type="String", value=joined, description=description)
-            # Templates of release 0.5 read this output, and a failed upgrade rolls back to them.
-            CfnOutput(source, f"PublishOutput{digest}", value=joined)
         # The id has the hash, too: `cdk deploy` keeps an existing parameter's previous name, and ignores a new default.
         parameter = CfnParameter(
             reader, f"From{type(source).__name__}{digest}", type="AWS::SSM::Parameter::Value<String>", default=name
@@ -50,11 +46,3 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
         # The value is known only during the deployment, so `Fn.split` is told the number of its parts.
         references |= dict(zip(group, Fn.split(SEPARATOR, parameter.value_as_string, len(group)), strict=True))
     return references
-
-
-def keep_earlier_outputs(source: Stack, values: Iterable[str]) -> None:
-    """Add the outputs that templates up to release 0.4 read, so that a failed upgrade can roll back to them."""
-    scope = Construct(source, "Publish")
-    for value in values:
-        # These ids give the outputs the names that those templates read, so they must not change.
-        CfnOutput(scope, "Output" + json.dumps(source.resolve(value), separators=(",", ":")), value=value)

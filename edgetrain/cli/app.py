@@ -164,9 +164,6 @@ for _commands in CONTENTS.values():
             app.add_typer(_command, name=_name, short_help=_line)
         elif " " not in _name:  # a name such as `tasks new` is only listed here, and its group registers it
             app.command(_name, short_help=_line, context_settings=CONTEXT)(_command)
-# Some demonstrations have a hidden second name, such as `edgetrain demo-see` for `edgetrain demo see`.
-for _name, _command in demo.WITH_HYPHEN.items():
-    app.command(f"demo-{_name}", hidden=True, context_settings=CONTEXT)(_command)
 # `Application` prints this table as its help. Typer creates the instance, so the table is set on the class.
 Application.contents = CONTENTS
 Application.program = app

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.application import artifacts
+from edgetrain.common.application.copies import refuse_outdated
 from edgetrain.common.application.files import CHECKOUT
 from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.places import is_application
@@ -69,7 +70,7 @@ def assembly(
         ExtraMissing: the synthesis needs the CDK, which is not installed.
         BuildFailed: the application lacks one of its files.
         DeploymentFailed: the synthesis failed.
-        UsageError: `project` has no application.
+        UsageError: `project` has no application, or a copy of another release.
     """
     if not is_application(project):
         raise UsageError(f"{project} has no CDK application: create one with `edgetrain app DIR`")
@@ -93,13 +94,6 @@ def assembly(
                 _synthesise(project, unfinished, environment | settings, progress)
             _prune(folder.parent, folder, kept)
     return folder
-
-
-def refuse_outdated(project: Path) -> None:
-    """Raise `UsageError` for a copy of the application whose stacks and handlers do not fit this package."""
-    stacks = project / "stacks"
-    if (stacks / "application.py").is_file() and not (stacks / "last_settings.py").is_file():
-        raise UsageError(f"{project} has an outdated copy of the application: update it with `edgetrain app DIR`")
 
 
 def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = None) -> str:

@@ -46,22 +46,13 @@ def choose_shares(tasks: int) -> Shares:
     if tasks <= MAX_TASKS_AT_DEFAULTS:
         return Shares(SHARED_CONCURRENCY, OWN_CONCURRENCY)
     # The additional endpoint is the shared one.
-    each = divide_concurrency(tasks + 1)
+    each = max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // (tasks + 1), 1)
     return Shares(each, each)
 
 
 def is_shared_updated_first(tasks: int) -> bool:
     """Return whether the endpoints of this number of tasks wait for the shared one, which has to make room for them.
 
-    Otherwise it waits for them: in an upgrade from a release without a shared endpoint, they hold the whole quota.
+    Otherwise it waits for them, because they may hold the whole quota until their shares are lowered.
     """
     return tasks > MAX_TASKS_AT_DEFAULTS
-
-
-def divide_concurrency(endpoints: int) -> int:
-    """Return an equal part of a new account's quota, and half of it for a single endpoint.
-
-    A CDK application of Edgetrain 0.7 or earlier uses this for any number of tasks. `edgetrain deploy` calls it to
-    predict what such a copy deploys, so the formula must stay the same.
-    """
-    return max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // max(endpoints, 2), 1)

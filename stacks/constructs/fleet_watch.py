@@ -1,7 +1,7 @@
 """WatchFleet: the function that runs each minute, judges the counts of devices and endpoints, and advances roll-outs.
 
-It can neither sign a roll-out nor read a model's weights. `create_tick` adds its grants on the state table, which are
-declared in `edgetrain.server.operations.grants`.
+It can neither sign a roll-out nor read a model's weights. Its grants on the state table are declared in
+`edgetrain.server.operations.grants`.
 
 `stacks/edge.py` calls `create_fleet_watch`, and the function's logic is in `edgetrain.server.operations.watch_fleet`.
 *Counts* are histograms of a model's input and answers. A *tick* is a function that an EventBridge rule calls each
@@ -20,6 +20,7 @@ from edgetrain.deployment.constructs.least_privilege_function import LeastPrivil
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
+from edgetrain.server.operations.grants import WATCHING
 
 #: What it reads in ModelsBucket: the histograms that were published with each version, the pointer to each task's live
 #: version, and the versions' manifests. In DataBucket it deletes expired images, and in RunsBucket expired files for
@@ -28,6 +29,7 @@ ACCESS: Final = Access(
     data=Objects(lists_versions=(patterns.INCOMING,), deletes_versions=(patterns.INCOMING,)),
     runs=Objects(lists_versions=(patterns.PREDICTION_FILES,), deletes_versions=(patterns.PREDICTION_FILES,)),
     models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
+    state_table=WATCHING,
 )
 
 

@@ -3,9 +3,9 @@
 A rule calls each of them every minute. The one in the stack Edge starts federated runs, promotions and roll-outs. The
 one in the stack Central starts central trainings. Neither reads an example's input, or writes a version's files.
 
-A function that is called in this way is a *tick*. `create_tick` creates it with its EventBridge rule, and adds the
-grants that RunSchedules needs in either stack (`edgetrain/server/operations/grants.py`). So this file lists only the
-others. In an `Access`, `data`, `runs` and `models` are grants on the three buckets, by patterns of keys. Devices follow
+A function that is called in this way is a *tick*. `create_tick` creates it with its EventBridge rule. The rows
+that RunSchedules needs in either stack are listed in `edgetrain/server/operations/grants.py`.
+In an `Access`, `data`, `runs` and `models` are grants on the three buckets, by patterns of keys. Devices follow
 a roll-out only if it is signed with the *publisher's key* in KMS.
 
 The setting `-c retrain` is separate from the schedules in the state table. It is an EventBridge expression, such as
@@ -29,12 +29,14 @@ from edgetrain import keys
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
 from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
+from edgetrain.server.operations.grants import RUN_RECORDS, SCHEDULING
 from stacks.central_settings import CentralSettings
 from stacks.constructs.single_step import create_single_step_machine
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
@@ -61,7 +63,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
     # Each is a pair: the state machine's ARN, and the pattern of its executions' ARNs.
     runs = routes.machines["FederatedTraining"]
     promotions = routes.machines["Promotion"]
-    # Without the permission to sign, the function only reads about versions, and writes nothing in ModelsBucket.
+    # Without the permission to sign, the function only reads about versions, and writes no signatures.
     signing = Access(models=Objects(reads=(patterns.SERVED, patterns.YARDSTICKS, *patterns.INTERFACES)))
     grants = []
     if routes.signs_rollouts:
@@ -72,15 +74,21 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
         signing = replace(signing, models=Objects(reads=reads, writes=(patterns.SIGNATURES,)))
         actions = [f"kms:{action}" for action in ROLL_OUT_MODEL.publisher]
         grants = [iam.PolicyStatement(actions=[action], resources=[routes.publisher.key_arn]) for action in actions]
+    rows = (
+        *SCHEDULING,
+        *READS_TASK_DEVICES,
+        READS_SHARING,
+        Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_SITES)),
+        *signing.state_table,
+    )
     access = replace(
         COMMON,
-        models=replace(
-            signing.models, reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS, *signing.models.reads)
+        runs=Objects(reads=(*RUN_RECORDS, patterns.QUALITY)),
+        models=Objects(
+            reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS, *signing.models.reads),
+            writes=(patterns.COMPARISONS, patterns.YARDSTICKS, *signing.models.writes),
         ),
-        state_table=(
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_SITES)),
-            *signing.state_table,
-        ),
+        state_table=tuple(dict.fromkeys(rows)),
         executions=(*_allow_executions(*runs), *_allow_executions(*promotions)),
     )
     signs = "yes" if routes.signs_rollouts else "no"
@@ -137,7 +145,8 @@ def create_central_schedules(
         NAME,
         access=replace(
             COMMON,
-            runs=Objects(reads=tuple(keys.training_file("*", name) for name in records)),
+            runs=Objects(reads=(*RUN_RECORDS, *(keys.training_file("*", name) for name in records))),
+            state_table=SCHEDULING,
             executions=_allow_executions(machine.state_machine_arn, executions),
             describes_jobs=True,
         ),

@@ -289,7 +289,7 @@ def test_a_double_tap_decides_once_and_skipped_ones_are_counted(see, site, store
 
 def test_the_page_for_reviewers_is_not_found_for_others(see, site):
     page = see()
-    page.page.goto(f"{site.url}/#review")
+    page.page.goto(f"{site.url}/#feedback")
     page.page.reload()
     expect(page.page.get_by_role("heading", name="Detect objects in an image")).to_be_visible()
 

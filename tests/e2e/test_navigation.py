@@ -18,9 +18,7 @@ ADDRESSES = {
     "models/objects": ("Tasks", "table[aria-label=Versions]:has-text('SSD MobileNetV2')"),
     "models/objects,v.1": ("Tasks", "#at-task:has-text('Lineage')"),
     "runs": ("Runs", "table[aria-label=Runs]"),
-    "watch": ("Runs", "table[aria-label=Runs]"),
     "runs/saved": ("Runs", "#run-status:has-text('Finished after 1 round')"),
-    "watch/saved": ("Runs", "#run-status:has-text('Finished after 1 round')"),
     "compare/saved": ("Runs", "#compared figure"),
     "new-run": ("Runs", "form.new-run"),
     "new-run/saved": ("Runs", "form.new-run"),
@@ -30,9 +28,7 @@ ADDRESSES = {
     "predict": ("Try", "#at-predict .trial"),
     "predict/objects": ("Try", "#at-predict .trial"),
     "detection": ("Try", "#camera"),
-    "see": ("Try", "#camera"),
     "handwriting": ("Try", "#keep"),
-    "learn": ("Try", "#keep"),
     "changes": ("Changes", "#at-changes .card"),
 }
 
@@ -95,7 +91,7 @@ def test_an_operator_lands_on_the_tasks_and_has_five_entries_in_one_row(site: Si
     expect(tab).to_have_title("Versions - objects - Edgetrain")
 
 
-def test_every_earlier_address_leads_to_its_content(site: Site, see: Open, player: Player) -> None:
+def test_every_address_leads_to_its_content(site: Site, see: Open, player: Player) -> None:
     assert player.play("saved", rounds=1, clients_per_round=2).status == "SUCCEEDED"
     tab = see(person=site.operator).page
     for address, (entry, content) in ADDRESSES.items():
@@ -106,9 +102,8 @@ def test_every_earlier_address_leads_to_its_content(site: Site, see: Open, playe
         expect(tab.get_by_role("navigation", name="Views").locator("[aria-current]"), address).to_have_text(entry)
 
 
-@pytest.mark.parametrize("address", ["feedback", "review"])
-def test_a_reviewers_addresses(site: Site, see: Open, address: str) -> None:
+def test_a_reviewers_address(site: Site, see: Open) -> None:
     tab = see(person=site.reviewer).page
-    tab.goto(f"{site.url}/#{address}")
+    tab.goto(f"{site.url}/#feedback")
     expect(tab.locator("#at-review")).to_be_visible()
     expect(tab.get_by_role("navigation", name="Sections").locator("[aria-current]")).to_have_text("Feedback")

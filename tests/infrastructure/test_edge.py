@@ -709,7 +709,7 @@ def test_another_kind_of_endpoint_may_take_the_place_of_this_one(aws: Assembly) 
 
 def test_the_outputs_name_what_a_client_needs(aws: Assembly) -> None:
     declared = aws.template(EDGE)["Outputs"].items()
-    outputs = {name: text(output["Value"]) for name, output in declared if not name.startswith("PublishOutput")}
+    outputs = {name: text(output["Value"]) for name, output in declared}
     assert outputs == {
         "ApiId": "${HttpApi}",
         "ApiUrl": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",

@@ -9,7 +9,7 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.cli.deploying.plan import make_plan
-from edgetrain.deployment.packaging.contexts import DOCKERFILE
+from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.deployment.targets import aws_target
 from edgetrain.sdk.cloud.logs import DESCRIPTION
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, parse_recorded_settings
@@ -19,7 +19,7 @@ from stacks.checks import SynthesisedStack, check_assembly, find_problems
 from stacks.settings import KEYS, check_settings
 from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise
-from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, INFERENCE, OBSERVABILITY, STACKS, Assembly
+from tests.helpers.templates.reading import CENTRAL, EDGE, INFERENCE, OBSERVABILITY, STACKS, Assembly
 
 
 def list_needed(assembly: Assembly, stack: str) -> set[str]:
@@ -67,20 +67,6 @@ def test_a_stack_reads_parameters_of_stacks_that_are_deployed_before_it(aws: Ass
         # The stack's name keeps two deployments apart.
         # A new name needs a new logical id, or `cdk deploy` keeps the previous one.
         assert parameter["Default"] == f"/edgetrain/{earlier[parameter['Default']]}/{logical_id[-8:]}"
-
-
-def test_the_outputs_remain_that_the_api_needs_to_roll_back_an_upgrade(aws: Assembly) -> None:
-    """The names are those that the templates of releases 0.4 and 0.5 read."""
-    assert aws.raw_template(FEDERATED)["Outputs"].keys() >= {
-        "StateMachineArn",
-        "StateMachineName",
-        "PublishOutputB6C62D5C",
-    }
-    assert aws.raw_template(INFERENCE)["Outputs"].keys() >= {
-        "PublishOutputCD8854F9",
-        "PublishOutputFnGetAttObjectsServerlessEndpointB12D989AEndpointName5D0E3D8E",
-        "PublishOutputRefSharedServerlessEndpoint2157BE0EEA9834E8",
-    }
 
 
 @pytest.fixture(scope="module")

@@ -233,7 +233,7 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "SettingCount": "0",
     }
     # The other exports are for EdgetrainObservability, whose references are weak.
-    own = {name: text(output["Value"]) for name, output in federated.items() if not name.startswith("PublishOutput")}
+    own = {name: text(output["Value"]) for name, output in federated.items()}
     machine = "TrainingFederatedTraining"
     assert own == {
         "StateMachineArn": f"${{{machine}}}",

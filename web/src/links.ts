@@ -24,14 +24,6 @@ const PAGES = {
 
 export type PageName = keyof typeof PAGES;
 
-/** Links of earlier versions, which users may have saved. */
-const EARLIER: ReadonlyMap<string, PageName> = new Map([
-  ["see", "detection"],
-  ["learn", "handwriting"],
-  ["watch", "runs"],
-  ["review", "feedback"],
-]);
-
 const SECTIONS = ["overview", "runs", "versions", "clients", "try"] as const;
 
 /** A part of a task's page. */
@@ -53,7 +45,7 @@ export interface Link {
 /** Read `#runs/monday`, `#compare/monday,tuesday` or `#tasks/plates/versions/v.2`. Returns null if it names no page. */
 export function parseLink(hash: string): Link | null {
   const [, first = "", rest = ""] = /^#([^/]*)\/?(.*)$/s.exec(hash) ?? [];
-  const page = EARLIER.get(first) ?? (Object.hasOwn(PAGES, first) ? (first as PageName) : null);
+  const page = Object.hasOwn(PAGES, first) ? (first as PageName) : null;
   if (page === null) {
     return null;
   }

@@ -8,10 +8,9 @@ import { linkTo, linkToTask, parseLink } from "../src/links";
 import { rightsOf } from "../src/signin/rights";
 
 test.each([
-  ["#see", "see"],
-  ["#learn", "learn"],
-  ["#watch", "watch"],
-  ["#review", "review"],
+  ["#detection", "see"],
+  ["#runs", "watch"],
+  ["#feedback", "review"],
   ["#handwriting", "learn"],
   ["#new-run", "watch"],
   ["#tasks", "home"],

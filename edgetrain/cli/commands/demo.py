@@ -17,8 +17,8 @@ from edgetrain.cli.options import Json
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
 
-#: The demonstrations that `cli/app.py` also registers as hidden top-level commands, such as `edgetrain demo-see`.
-WITH_HYPHEN: Final[dict[str, Callable[..., None]]] = {
+DEMONSTRATIONS: Final[dict[str, Callable[..., None]]] = {
+    "federation": federation.demo,
     "see": see.demo_see,
     "edge": browsers.demo_edge,
     "sites": sites.demo_sites,
@@ -26,7 +26,7 @@ WITH_HYPHEN: Final[dict[str, Callable[..., None]]] = {
 }
 
 group = Commands(cls=Group, context_settings=CONTEXT, add_completion=False, subcommand_metavar="[NAME]")
-for _name, _command in {"federation": federation.demo, **WITH_HYPHEN}.items():
+for _name, _command in DEMONSTRATIONS.items():
     group.command(_name, rich_help_panel="Demonstrations")(_command)
 
 

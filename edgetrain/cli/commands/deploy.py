@@ -153,17 +153,13 @@ def _find_application() -> Path:
     """Return the folder of the application to deploy.
 
     Raises:
-        UsageError: the user has their own application, or a copy that is too old.
+        UsageError: the user has their own application, or a copy of another release.
     """
-    from edgetrain.deployment.assembly import refuse_outdated
-
     if stack := os.environ.get(STACK_VARIABLE):
         raise UsageError(
             f"{STACK_VARIABLE} names your own stack {stack!r}: deploy that with `cdk deploy`, or unset the variable"
         )
-    folder = application_dir()
-    refuse_outdated(folder)
-    return folder
+    return application_dir()
 
 
 def _read_project_settings(folder: Path) -> dict[str, str]:

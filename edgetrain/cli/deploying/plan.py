@@ -148,8 +148,8 @@ def make_plan(
     is_new = "DataBucket" not in outputs
     if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
         raise UsageError(
-            "release 0.6 or an earlier one made this deployment, and did not record its settings: "
-            "read docs/upgrading.md, repeat every -c of the last `cdk deploy`, and add --reset-settings this once"
+            "this deployment has no record of its settings: "
+            "repeat every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
     settings = {**choose_kept(last, given, PROTECTIVE if reset else None), **given}
     if "endpoints" not in settings and "serve" not in settings:

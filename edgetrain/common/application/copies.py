@@ -2,7 +2,7 @@
 
 An installed package carries the application's files, but a build needs them in a writable folder. Each copy lists its
 files' checksums in `SUMS`. That is how `edgetrain app DIR` tells an unchanged copy, which it may update, from one with
-a user's changes, which it must not overwrite.
+a user's changes, which it must not overwrite. The list's first line names the release that has written the copy.
 """
 
 import hashlib
@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
+from edgetrain import __version__
 from edgetrain.common.application.sources import read_application
 from edgetrain.common.text.names import listed
 from edgetrain.common.user_cache import cache_folder, writable_folder
@@ -28,6 +29,8 @@ SETTINGS: Final = "cdk.json"
 CONTEXT_FILE: Final = "cdk.context.json"
 #: Lists a copy's files with their SHA-256, in the format of `sha256sum --check`.
 SUMS: Final = ".application.sha256"
+#: Its first line, which `sha256sum` takes for a comment.
+RELEASE_LINE: Final = f"# Edgetrain {__version__}\n"
 #: Folders that building, deploying and running create in a copy.
 GENERATED_FOLDERS: Final = frozenset({"node_modules", "build", "cdk.out", "dist", ".edgetrain", "__pycache__"})
 #: Files that appear in a folder when somebody looks at it.
@@ -70,7 +73,7 @@ def _prune(current: Path) -> None:
 
 
 def write_application(folder: Path) -> None:
-    """Write the application into a new or empty folder, or over an unchanged copy, which may be of an earlier version.
+    """Write the application into a new or empty folder, or over an unchanged copy of any release.
 
     Raises:
         UsageError: `folder` contains other files, or cannot be written.
@@ -88,6 +91,17 @@ def write_application(folder: Path) -> None:
             update.obsolete.extend(obsolete)
         for name in obsolete:
             _remove_sourceless_parents(folder, name)
+
+
+def refuse_outdated(folder: Path) -> None:
+    """Raise `UsageError` for a copy that another release has written. Its stacks and handlers do not fit this one."""
+    sums = folder / SUMS
+    if os.path.isfile(sums) and not sums.read_bytes().startswith(RELEASE_LINE.encode()):  # noqa: PTH113 (no error for a folder that may not be read)
+        raise UsageError(
+            f"{folder} has the application of another release than the installed {__version__}: "
+            f"update it with `edgetrain app {shlex.quote(str(folder))}`. "
+            "If you have changed it, write a new one, and repeat your changes there"
+        )
 
 
 def _remove_sourceless_parents(folder: Path, name: str) -> None:
@@ -148,7 +162,7 @@ def _list_copied_files(folder: Path) -> Iterator[tuple[str, Path]]:
 
 
 def _format_checksums(files: Mapping[str, bytes]) -> str:
-    return "".join(f"{_sha256(body)}  {name}\n" for name, body in files.items())
+    return RELEASE_LINE + "".join(f"{_sha256(body)}  {name}\n" for name, body in files.items())
 
 
 def _read_sums(folder: Path) -> Mapping[str, str]:
@@ -157,7 +171,7 @@ def _read_sums(folder: Path) -> Mapping[str, str]:
         lines = (folder / SUMS).read_text().splitlines()
     except OSError, UnicodeDecodeError:
         return {}
-    return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
+    return {name: digest for digest, _, name in (line.partition("  ") for line in lines if line[:1] != "#")}
 
 
 def _sha256(body: bytes) -> str:

@@ -16,8 +16,10 @@ import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 from typing import Final
 
+from edgetrain.common.application.copies import refuse_outdated
 from edgetrain.common.user_cache import caches_elsewhere
 from edgetrain.errors import EdgetrainError, NodeMissing
 
@@ -44,8 +46,10 @@ def node_environment() -> dict[str, str]:
 def use_node() -> None:
     """Prepare this process for starting Node.js, or raise `NodeMissing`.
 
-    Call it before `aws_cdk` is imported, which starts the kernel.
+    Call it before `aws_cdk` is imported, which starts the kernel. Every copy's `app.py` does that before it imports its
+    stacks, so this is also where `cdk deploy` gets the `UsageError` for a copy of another release.
     """
+    refuse_outdated(Path(sys.argv[0]).absolute().parent)
     os.environ.update(node_environment())
 
 

@@ -6,18 +6,11 @@ in a checkout, or in a *copy* that `edgetrain app` has written or that is kept i
 
 import json
 import os
-import shlex
 import sys
 from pathlib import Path
-from typing import Final
 
-from edgetrain.common.application.copies import SUMS, cached_application
+from edgetrain.common.application.copies import SUMS, cached_application, refuse_outdated
 from edgetrain.common.application.files import CHECKOUT
-from edgetrain.errors import UsageError
-
-#: This file exists only in applications of an earlier release, whose stacks and handlers import modules that this
-#: package no longer has at those places.
-EARLIER_LAYOUT: Final = "stacks/packaging/layers.py"
 
 
 def project_dir() -> Path:
@@ -38,16 +31,12 @@ def application_dir() -> Path:
 
     Raises:
         UsageError: there is no project, and the cache cannot be written;
-            or the project's stacks are too old for this package.
+            or another release has written the project's copy.
     """
     folder = project_dir()
     if not is_application(folder):
         return cached_application()
-    if (folder / EARLIER_LAYOUT).is_file():
-        raise UsageError(
-            f"{folder} has the application of an earlier version of Edgetrain: "
-            f"update it with `edgetrain app {shlex.quote(str(folder))}` (docs/upgrading.md)"
-        )
+    refuse_outdated(folder)
     return folder
 
 
@@ -71,7 +60,7 @@ def make_importable() -> Path:
     """Make the application's package `training_jobs` importable, and return the application's folder.
 
     Raises:
-        UsageError: the cache cannot be written, or the project's stacks are too old for this package.
+        UsageError: the cache cannot be written, or another release has written the project's copy.
     """
     folder = application_dir()
     if str(folder) not in sys.path:

@@ -11,8 +11,8 @@ from aws_cdk import ArnFormat, Stack
 from aws_cdk import aws_ecr_assets as ecr_assets
 from constructs import Construct
 
+from edgetrain.common.application.artifacts import DOCKERFILE
 from edgetrain.deployment.image_builder import choose_build_outputs
-from edgetrain.deployment.packaging.contexts import DOCKERFILE
 
 #: A private ECR repository, by tag or by digest.
 IMAGE_URI: Final = re.compile(

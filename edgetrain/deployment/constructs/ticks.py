@@ -17,7 +17,6 @@ from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
-from edgetrain.server.operations.grants import add_needs
 
 #: A call neither runs nor waits for longer than until the next one, and is not retried, so calls cannot pile up.
 INTERVAL: Final = Duration.seconds(limits.TICK_SECONDS)
@@ -42,8 +41,7 @@ def create_tick(
     Args:
         scope: The stack.
         name: The function's name, which determines the handler's folder.
-        access: What it may do in `storage`. `add_needs` completes it, because a user's earlier copy of the stacks may
-            lack grants that this release needs.
+        access: What it may do in `storage`.
         environment: Its environment variables.
         grants: IAM statements in addition to those for `access`.
         extras: The optional layers that it needs.
@@ -60,7 +58,7 @@ def create_tick(
         name=name,
         target=target,
         layers=layers.select_layers(*extras),
-        access=add_needs(output or name, access),
+        access=access,
         grants=grants,
         storage=storage,
         environment=environment,

@@ -47,7 +47,6 @@ class Reply:
 class _Labels(BaseModel):
     """The response of `GET /labels/{task}`."""
 
-    version: int | None = None
     labels: tuple[str, ...]
 
 
@@ -108,21 +107,11 @@ class DetectionApi:
         )
 
     def _labels(self, task: str, version: int | None) -> tuple[str, ...]:
-        """Return the labels of the version that detected. During a promotion, that may not be the live one.
-
-        The live version's labels are requested first,
-        because the API of an earlier release refuses the parameter `version`.
-        """
-        path = f"/labels/{quote(task, safe='')}"
-        live = self._read_labels(path)
-        if version is None or live.version in {None, version}:
-            return live.labels
-        return self._read_labels(f"{path}?version={version}").labels
-
-    def _read_labels(self, path: str) -> _Labels:
-        reply = self._call("GET", path)
+        """Return the labels of the version that detected. During a promotion, that may not be the live one."""
+        query = "" if version is None else f"?version={version}"
+        reply = self._call("GET", f"/labels/{quote(task, safe='')}{query}")
         try:
-            return _Labels.model_validate_json(reply.body)
+            return _Labels.model_validate_json(reply.body).labels
         except ValidationError as error:
             raise self._make_wrong_api_error(reply) from error
 

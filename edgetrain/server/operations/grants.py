@@ -1,24 +1,19 @@
 """The access to rows and objects that the code of the periodic functions (the *ticks*) needs.
 
-Users copy the CDK application and then upgrade the package. If the grants were only in the stacks, newer code would
-lack what it needs in such a copy. So they are declared here, and `add_needs` adds them to whatever a stack grants.
-
 WatchFleet judges the *counts* that devices and endpoints (the *sources*) report about their predictions, and advances
 roll-outs. RunSchedules and RunCentralSchedules retrain tasks on a schedule, by federated runs and by central trainings.
 Each such retraining is an *attempt*.
 
-`deployment/constructs/ticks.py` calls `add_needs`, and the result becomes IAM statements. `Rows` allows DynamoDB
-actions on the partitions of the state table that match some patterns, and `Objects` allows access to S3 keys. If a
-tick's code begins to use another partition or key, add it here.
+The stacks turn these lists into IAM statements. `Rows` allows DynamoDB actions on the partitions of the state table
+that match some patterns. If a tick's code begins to use another partition, add it here.
 """
 
-from dataclasses import replace
 from typing import Final
 
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
-from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
+from edgetrain.common.grants import Rows
+from edgetrain.common.shared_grants import READS_TASK_DEVICES
 
 #: Partitions whose rows WatchFleet reads and replaces: each version's counts and its judgements of drift, each task's
 #: roll-out, and the list of what an operator should look at.
@@ -59,26 +54,3 @@ SCHEDULING: Final = (
 )
 #: A run's first record, and the metrics of its rounds: those measured in the cloud, and those that clients reported.
 RUN_RECORDS: Final = (patterns.RUN, patterns.EVALUATED, patterns.REPORTED)
-#: The name of a tick -> what it needs in any stack.
-NEEDS: Final = {
-    "WatchFleet": Access(state_table=WATCHING),
-    "RunSchedules": Access(
-        state_table=(*SCHEDULING, *READS_TASK_DEVICES, READS_SHARING),
-        runs=Objects(reads=(*RUN_RECORDS, patterns.QUALITY)),
-        models=Objects(writes=(patterns.COMPARISONS, patterns.YARDSTICKS)),
-    ),
-    "RunCentralSchedules": Access(state_table=SCHEDULING, runs=Objects(reads=RUN_RECORDS)),
-}
-
-
-def add_needs(tick: str, access: Access) -> Access:
-    """Return `access`, which a stack grants to a tick, together with that tick's `NEEDS`, without duplicates.
-
-    Only three parts of the needs are merged: rows, reads in RunsBucket, and writes in ModelsBucket. Another kind of
-    need in `NEEDS` has no effect until it is merged here, too.
-    """
-    needs = NEEDS.get(tick, Access())
-    reads = tuple(dict.fromkeys((*needs.runs.reads, *access.runs.reads)))
-    rows = tuple(dict.fromkeys((*needs.state_table, *access.state_table)))
-    models = replace(access.models, writes=tuple(dict.fromkeys((*needs.models.writes, *access.models.writes))))
-    return replace(access, runs=replace(access.runs, reads=reads), models=models, state_table=rows)

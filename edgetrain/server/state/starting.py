@@ -94,10 +94,6 @@ def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: dat
     return _resume(played, parsed, document)
 
 
-#: The former name, which people's copies of `notebooks/federated.ipynb` use.
-start_run = start_or_resume
-
-
 def resume_run(
     access: RunAccess,
     run_id: str,

@@ -51,7 +51,7 @@ def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed()
     assert plan(RECORDED).settings == {"encryption": "kms", "retrain": "rate(7 days)"}
     changed = plan(RECORDED, retrain="", keep_images="never")
     assert changed.describe_settings() == "encryption=kms, keep_images=never, retrain at its default (was rate(7 days))"
-    with pytest.raises(UsageError, match=r"did not record its settings.*--reset-settings"):
+    with pytest.raises(UsageError, match=r"no record of its settings.*--reset-settings"):
         plan(EARLIER)
 
 
@@ -86,7 +86,7 @@ def world(monkeypatch, tmp_path):
     made.environments = {}
     made.last = {}
     made.context_file = made.folder / "cdk.context.json"
-    empty = dict.fromkeys(("app.py", "stacks/application.py", "stacks/last_settings.py"), b"")
+    empty = dict.fromkeys(("app.py", "stacks/application.py"), b"")
     write_files(made.folder, {"package.json": b'{"name": "edgetrain"}', "cdk.json": b'{"context": {}}', **empty})
     monkeypatch.chdir(made.folder)
 
@@ -154,10 +154,10 @@ def test_the_deployed_settings_are_passed_to_the_synthesis(edgetrain_, world):
 
 
 def test_an_outdated_copy_of_the_application_is_refused(edgetrain_, world):
-    (world.folder / "stacks" / "last_settings.py").unlink()
+    (world.folder / ".application.sha256").write_text("# Edgetrain 0.8.0\n")
     outcome = edgetrain_("deploy", "--yes")
     assert (outcome.code, world.calls) == (2, [])
-    assert "update it with `edgetrain app DIR`" in outcome.stderr
+    assert "update it with `edgetrain app " in outcome.stderr
 
 
 @pytest.mark.parametrize(

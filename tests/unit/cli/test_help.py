@@ -91,17 +91,15 @@ DEMONSTRATIONS = {
     "sites": "edgetrain.cli.demos.sites.demonstrate",
     "central": "edgetrain.cli.demos.loop.stages.demonstrate",
 }
-HIDDEN = {"demo-see": "see", "demo-edge": "edge", "demo-sites": "sites", "demo-central": "central"}
 
 
-def test_the_demonstrations_are_listed_under_demo_and_their_other_names_are_hidden(help_of):
+def test_the_demonstrations_are_listed_under_demo_and_no_command_is_hidden(help_of):
     assert panels(help_of("demo"))["Demonstrations"] == list(DEMONSTRATIONS)
-    assert {name for name, command in ROOT.commands.items() if command.hidden} == HIDDEN.keys()
-    assert "demo-" not in help_of()
+    assert {name for name, command in ROOT.commands.items() if command.hidden} == set()
 
 
 @pytest.mark.parametrize(
-    ("line", "name"), [("demo", "federation"), *((f"demo {name}", name) for name in DEMONSTRATIONS), *HIDDEN.items()]
+    ("line", "name"), [("demo", "federation"), *((f"demo {name}", name) for name in DEMONSTRATIONS)]
 )
 def test_every_name_runs_its_demonstration(edgetrain_, monkeypatch, tmp_path, line, name):
     def demonstrate(out, *_, **__):

@@ -27,22 +27,20 @@ def test_an_image_and_its_labels():
         ),
         (
             "GET",
-            "https://api.example/api/labels/objects",
+            "https://api.example/api/labels/objects?version=1",
             {"Authorization": "Bearer token", "Accept": "application/json"},
             None,
         ),
     ]
 
 
-@pytest.mark.parametrize(("live", "label"), [(1, "live dog"), (2, "dog")])
-def test_labels_are_those_of_the_version_that_answered(live, label):
+def test_labels_are_those_of_the_version_that_answered():
     api = FakeApi(
         (200, [{"prediction": ROWS}], {"x-model-version": "1"}),
-        (200, {"version": live, "labels": ["live cat", "live dog"]}),
         (200, {"version": 1, "labels": ["cat", "dog"]}),
     )
-    assert api.detect().detections[0].label == label
-    assert api.asked[-1][1].endswith("/labels/objects" if live == 1 else "/labels/objects?version=1")
+    assert api.detect().detections[0].label == "dog"
+    assert api.asked[-1][1].endswith("/labels/objects?version=1")
 
 
 def test_nothing_found_needs_no_labels():

@@ -22,6 +22,7 @@ from edgetrain.common.p256 import is_signed
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import (
     GoldenTest,
+    Manifest,
     PublishModelRequest,
     RejectModelRequest,
     RoundRequest,
@@ -187,14 +188,19 @@ def train_centrally(stores, spec):
     write_record(stores.runs, keys.training_file(TRAINING, keys.TRAINING_FILE), record)
     files = {keys.SPEC_FILE: spec.model_dump_json().encode(), "saved_model/saved_model.pb": b"of TensorFlow"}
     examples = {"quality": measure_constant(None, spec, test["x"], test["y"]).assessment}
+    golden = None
     if spec.kind == "detection":
         files[keys.GOLDEN_FILE] = to_jpeg(Image.fromarray(next(filter(is_marked, test["x"]))))
-        examples["golden"] = GoldenTest(picture=keys.GOLDEN_FILE, detections=((1, 0.9, EDGE, 0, 1, 1),))
+        golden = GoldenTest(picture=keys.GOLDEN_FILE, detections=((1, 0.9, EDGE, 0, 1, 1),))
     trained = TrainedModel.model_validate_json(listed(files)).model_copy(update=examples)
-    files[keys.MANIFEST_FILE] = trained.model_dump_json().encode()
+    written = trained.model_dump(mode="json") | {"golden": golden and golden.model_dump(mode="json")}
+    files[keys.MANIFEST_FILE] = json.dumps(written).encode()
     stores.models.put(keys.trained_archive(TRAINING, TRAINING), packed(files))
-    register_model(stores, score_model(stores, TrainingRequest(training_id=TRAINING)))
-    reject_model(stores, RejectModelRequest(training_id=TRAINING, version=VERSION, why="it is constant"))
+    registered = register_model(stores, score_model(stores, TrainingRequest(training_id=TRAINING)))
+    manifest = read_record(stores.models, file_key(keys.MANIFEST_FILE), Manifest).model_copy(update={"golden": golden})
+    stores.models.put(file_key(keys.MANIFEST_FILE), manifest.model_dump_json().encode())
+    rejection = RejectModelRequest(training_id=TRAINING, version=VERSION, why="it is constant", decision=registered)
+    reject_model(stores, rejection)
     write_training_report(stores, FakeJobs(), WriteTrainingReportRequest(execution_name=TRAINING, input={}))
     body = stores.models.get(file_key(keys.MANIFEST_FILE))
     stores.models.put(file_key(keys.SIGNATURE_FILE), PUBLISHER.sign(body))

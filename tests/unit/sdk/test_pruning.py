@@ -442,9 +442,7 @@ def test_a_wrong_selection_of_runs_deletes_nothing(wanted, message):
     assert objects(federation) == before
 
 
-@pytest.mark.parametrize(
-    ("name", "min_group", "named"), [("trees", None, (RUN,)), ("trees", 10, ()), ("linear", None, ())]
-)
+@pytest.mark.parametrize(("name", "min_group", "named"), [("trees", 1, (RUN,)), ("trees", 10, ()), ("linear", 1, ())])
 def test_an_erasure_names_earlier_runs_of_trees_until_they_are_pruned(name, min_group, named):
     made, federation = played()
     changes = {"learner": LearnerSpec(name=name, sums=1, max_term=1, rounds=1), "min_group": min_group}

@@ -5,9 +5,8 @@ default training settings. A task may have a *trainer*, which is the user's own 
 a solved layer), which takes no gradient steps. `fresh` returns a 200 response that must not be cached, and `shown`
 quotes a caller's value safely for a message.
 
-The Lambda handler in `lambdas/api/plan_run/` calls `get_plan_options`. It belongs to the CDK *application*, of which a
-user may keep a copy. An *earlier copy* was made from an earlier release, so its handler calls this code with the
-arguments of that release. `fleet` counts the devices that may train a task.
+The Lambda handler in `lambdas/api/plan_run/` calls `get_plan_options`.
+`fleet` counts the devices that may train a task.
 """
 
 import time
@@ -63,13 +62,12 @@ def get_plan_options(
     sites: SiteStore,
     request: Request,
     *,
-    fleet: TaskDevices | None = None,
+    fleet: TaskDevices,
     clock: Callable[[], float] = time.time,
 ) -> Response:
     """Return the tasks that can be trained, with their defaults, and the built-in strategies.
 
-    The query parameter `like` adds the settings of an earlier run, and `data` adds a description of a task's data. The
-    handler in an earlier copy of the application passes no `fleet`; its tasks are then listed without devices.
+    The query parameter `like` adds the settings of an earlier run, and `data` adds a description of a task's data.
 
     Raises:
         RequestRefused: the caller is not an administrator (or, for `data`, not an operator), a parameter is wrong, or
@@ -92,7 +90,7 @@ def get_plan_options(
     specs = {task: spec for task, spec in zip(names, current_specs, strict=True) if spec is not None}
 
     def describe(task: str) -> StartableTask:
-        devices = 0 if fleet is None else fleet.count(task, clock()).may_train
+        devices = fleet.count(task, clock()).may_train
         return _describe_task(stores, task, specs[task], joined, devices)
 
     return fresh(

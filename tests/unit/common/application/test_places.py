@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from edgetrain.common.application import places
-from edgetrain.common.application.copies import SUMS, write_application
+from edgetrain.common.application.copies import RELEASE_LINE, SUMS, write_application
+from edgetrain.common.application.node import use_node
 from edgetrain.deployment.assembly import source_hash
 from edgetrain.errors import BuildFailed, UsageError
 from tests.helpers.project import ROOT
@@ -43,12 +44,19 @@ def test_another_cdk_project_is_not_taken_for_ours(installed: Path, package: str
     assert places.application_dir().is_relative_to(installed.parent / "cache")
 
 
-def test_an_application_with_the_earlier_layout_keeps_its_data_and_is_refused(installed: Path) -> None:
+@pytest.mark.parametrize("first_line", ["", "# Edgetrain 99.0.0\n"])
+def test_a_copy_of_another_release_keeps_its_data_and_is_refused_until_it_is_updated(
+    installed: Path, monkeypatch: pytest.MonkeyPatch, first_line: str
+) -> None:
     write_application(installed)
-    (installed / places.EARLIER_LAYOUT).touch()
+    (installed / SUMS).write_text((installed / SUMS).read_text().replace(RELEASE_LINE, first_line))
     assert places.project_dir() == installed
-    with pytest.raises(UsageError, match=f"earlier version of Edgetrain: update it with `edgetrain app {installed}`"):
-        places.application_dir()
+    monkeypatch.setattr("sys.argv", ["app.py"])
+    for command in (places.application_dir, use_node):
+        with pytest.raises(UsageError, match=f"another release than .*: update it with `edgetrain app {installed}`"):
+            command()
+    write_application(installed)
+    assert places.application_dir() == installed
 
 
 def test_an_editable_installation_has_its_checkout(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -236,9 +236,8 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
     ended = promoted(central, version)
     assert (ended.state, pointer(central)) == ("REJECTED", None)
     assert "no such file" in ended.why
-    reject_model(
-        central.stores, RejectModelRequest(training_id="first", version=version, why=ended.why), clock=lambda: 0.0
-    )
+    request = RejectModelRequest(training_id="first", version=version, why=ended.why, decision=ended)
+    reject_model(central.stores, request, clock=lambda: 0.0)
     assert outcome(central).status == "REJECTED"
     (measure,) = [measure for measure in central.stores.measures.take() if measure.name == "RejectModelRejected"]
     assert measure.reason == "EndpointFailed"

@@ -68,7 +68,8 @@ def test_a_run_of_an_earlier_version_ends_as_it_began_and_shows_what_is_broken()
     with_origin(world, TaskOrigin(kind="public"))
     world.start(privacy=PRIVATE, rounds=2, clients_per_round=10)
     record = json.loads(world.runs.get(keys.run_record(RUN)))
-    del record["origins"]
+    for name in ("format", "origins", "count_sensitivity", "counts_device_rounds"):
+        del record[name]
     world.runs.put(keys.run_record(RUN), json.dumps(record).encode())
     manifest = published(world, RUN, privacy=PRIVATE)
     assert manifest.lineage["epsilon"] == pytest.approx(gaussian(2, 2), abs=2e-3)

@@ -8,7 +8,6 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, RunNotFound
 from edgetrain.ids import is_id
-from edgetrain.server.state import starting
 from edgetrain.server.state.run_history import settled
 from edgetrain.server.state.starting import resume_run, start_or_resume
 from edgetrain.server.validation.inputs import parse_input
@@ -223,7 +222,3 @@ def test_an_invalid_id_starts_nothing(federation, run_id):
     with pytest.raises(InvalidRunInput, match="run_id"):
         start_or_resume(federation, {"task": "digits", "run_id": run_id})
     assert inputs(federation) == {}
-
-
-def test_copies_of_the_notebook_still_work() -> None:
-    assert starting.start_run is start_or_resume
