@@ -220,7 +220,7 @@ ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test
 #: All output of a central training's job, including the SavedModel.
 ARCHIVE_FILE: Final = "model.tar.gz"
-#: The keys by which an erasure finds versions: the two files in which earlier releases have stored test examples, and
+#: The keys by which an erasure finds versions: the two files that can contain test examples, and
 #: the `DELETED_FILE` of a pruned version.
 VERSION_EXAMPLES: Final = re.compile(r"models/[^/]+/(?P<version>[0-9]+)/(?:golden\.jpg|model\.tar\.gz|deleted\.json)")
 #: The key of a version's reference histograms.

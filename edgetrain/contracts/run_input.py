@@ -459,8 +459,7 @@ class RunInput(Contract):
         defaults = task_defaults.for_cohorts(
             sizes if sizes and self.privacy is None and not self.sites else [1], per_round
         )
-        # A batch size of `WHOLE_BATCH` means one step on all examples, so DP-SGD draws all of them, too. The rate is
-        # derived here, because devices and sites of earlier releases could not read a task.json with `sampling_rate`.
+        # A batch size of `WHOLE_BATCH` means one step on all examples, so DP-SGD draws all of them, too.
         if defaults.sampling_rate is None and spec.client.batch_size >= limits.WHOLE_BATCH:
             return defaults.model_copy(update={"sampling_rate": 1.0})
         return defaults

@@ -93,18 +93,17 @@ def _show(document: "ErasedDocument") -> None:
         )
     for training_id in document.trainings:
         console.result(f"training {training_id} used its examples")
-    # The last three loops concern only what earlier releases of Edgetrain have stored.
     for version in document.changed_versions:
         console.result(
             f"version {version}: test examples are removed from its files, "
             "but not from copies on devices or in downloads"
         )
     for path in document.stray_files:
-        console.result(f"file {path}: removed from the task's archives; an earlier release had uploaded it")
+        console.result(f"file {path}: removed from the task's archives, which do not need it")
     for run_id in document.runs_with_values:
         console.result(
-            f"NOT erased: run {run_id} has trees of an earlier release, "
-            "whose rounds' models may list this client's exact values. "
+            f"NOT erased: run {run_id} has trees without a minimum of examples for each threshold, "
+            "and its rounds' models may list this client's exact values. "
             f"Delete them with `edgetrain prune --run {run_id}`; its versions stay, also a live one"
         )
     console.note(

@@ -152,10 +152,9 @@ def _show(document: "PrivacyDocument", *, as_json: bool) -> None:
     if document.runs:
         columns = ("run", "rounds", "noise", "sampling probability", "epsilon", "cohort known")
         console.table(columns, [_row(run) for run in document.runs], right=columns[1:])
-    if earlier := [run.run_id for run in document.runs if run.is_earlier]:
+    if uncovered := [run.run_id for run in document.runs if run.is_earlier]:
         console.note(
-            f"An earlier version began {', '.join(earlier)}, and published more than epsilon covers: "
-            f"`edgetrain runs show {earlier[0]}`."
+            f"{', '.join(uncovered)} published more than epsilon covers: `edgetrain runs show {uncovered[0]}`."
         )
 
 

@@ -42,7 +42,7 @@ def publish(
     """Build the web app and publish it with its settings.
 
     Uploads changed files, the page last, and invalidates CloudFront's cache.
-    Files of earlier versions are kept for a week, for pages that are still open.
+    Replaced files are kept for a week, for pages that are still open.
     """
     # Without a folder, `publish` builds the app if its sources changed. So `--no-build` passes the existing build.
     if dist is None and not build:

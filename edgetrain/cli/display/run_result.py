@@ -211,11 +211,10 @@ def spent_privacy(document: "RunDocument") -> str | None:
         return None
     last = document.rounds[-1]
     if last.privacy_loss is None:
-        # `document.privacy` lists the conditions on which the epsilon rests. The one named "counts" is broken for runs
-        # of earlier releases, which have only the run's own epsilon. For any other run, a missing loss means that no
-        # epsilon holds.
-        is_earlier = any(condition.name == "counts" and condition.state != "holds" for condition in document.privacy)
-        return f"epsilon {last.epsilon or 0:.3g} at delta {settings.delta:g}" if is_earlier else "no epsilon"
+        # `document.privacy` lists the conditions on which the epsilon rests. The one named "counts" is broken if the
+        # run's origins are unknown, so that it has only its own epsilon. Otherwise no epsilon holds.
+        has_own = any(condition.name == "counts" and condition.state != "holds" for condition in document.privacy)
+        return f"epsilon {last.epsilon or 0:.3g} at delta {settings.delta:g}" if has_own else "no epsilon"
     description = describe_privacy_loss(last.privacy_loss)
     # `privacy_loss` includes the task and the base versions, whereas `epsilon` covers only this run's rounds.
     if last.privacy_loss.epsilon > (last.epsilon or 0):

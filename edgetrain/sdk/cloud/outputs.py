@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from edgetrain import __version__
 from edgetrain.common.architectures import Architecture
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.naming import OUTPUT_PREFIX, SETTING_OUTPUT, SHARED_ENDPOINT, prefix_of
@@ -78,6 +79,8 @@ class Outputs:
     authorizer_id: str | None = None
     web_client_id: str | None = None
     web_url: str | None = None
+    #: The release of Edgetrain that is deployed, if it names itself.
+    release: str | None = None
     web_bucket: str | None = None
     distribution_id: str | None = None
     #: The processor architecture of the Lambda functions. Deployments of earlier releases lack this output, and get the
@@ -101,9 +104,18 @@ class Outputs:
         fields: dict[str, Any] = {
             _field(name): flat[name] for name in (*ALWAYS, *OPTIONAL, "Architecture", "SharedEndpoint") if name in flat
         }
+        fields["release"] = flat.get("Release")
         if "ClientMemorySize" in flat and "ServerMemorySize" in flat:
             fields["memory"] = FunctionMemory(int(flat["ClientMemorySize"]), int(flat["ServerMemorySize"]))
         return cls(**fields, endpoints=parse_endpoints(flat))
+
+    def require_release(self) -> None:
+        """Raise `NotDeployed` unless this release is deployed, whose functions can read what a command stores."""
+        if self.release != __version__:
+            raise NotDeployed(
+                f"the deployment has {self.release or 'another release'}, and Edgetrain {__version__} is installed",
+                remedy="deploy first, with `edgetrain up` or, on AWS, `edgetrain deploy`; or install that release",
+            )
 
     def has_endpoint(self, task: str) -> bool:
         """Return whether the task has its own endpoint, or the shared one exists."""

@@ -85,6 +85,7 @@ def check_and_start(
             version's. It may return None to leave that open.
         require_enrolled: Whether to refuse a run for which too few devices are enrolled. Otherwise the run waits.
     """
+    session.federation.outputs.require_release()
     wanted = use_task_devices(session, wanted)
     # This builds and uploads the task's program if its file has changed.
     check_changes(session, wanted)

@@ -232,7 +232,7 @@ class RunMethods:
 
         Raises:
             InvalidRunInput: A setting is invalid.
-            NotDeployed: The deployment has no central training.
+            NotDeployed: The deployment has no central training, or is of another release.
         """
         from edgetrain.sdk.data.importing import note_model
         from edgetrain.sdk.models.comparing import announce_change
@@ -242,6 +242,7 @@ class RunMethods:
         session = self._session
         typed = format_task_argument(task)
         session.check_task(typed)
+        session.federation.outputs.require_release()
         trainings = connect_trainings(session.connection)
         # If the task is given as a file, that is uploaded for the job. With a name, the job gets the last upload.
         name = prepare_job(lambda: session.federation, typed, session.reporter.note)

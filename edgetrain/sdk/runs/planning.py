@@ -113,12 +113,11 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
 def describe_resumption(federation: Federation, run_id: str | None) -> tuple[str, ...]:
     """Return a warning if this run exists, and its rounds show single examples' values to its clients."""
     run = None if run_id is None else find_record(federation.runs, keys.run_record(run_id), RunRecord)
-    # That is so only for trees that an earlier release began to grow without a minimum of examples for each threshold.
     if run is None or not run.exposes_values:
         return ()
     return (
-        f"An earlier release started run {run_id}, so the model of each of its rounds can show single examples' values "
-        "to all its clients. A new run does not, also with --base-version.",
+        f"Run {run_id} has no minimum of examples for each threshold, so the model of each of its rounds can show "
+        "single examples' values to all its clients. A new run does not, also with --base-version.",
     )
 
 

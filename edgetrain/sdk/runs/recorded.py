@@ -13,7 +13,8 @@ RECORDED_FIELDS: Final = ("task", "run_id", "rounds", "sites", "base_version", "
 
 
 def start_recorded(session: Session, run_input: Mapping[str, Any]) -> StartedRun:
-    """Do what `start_or_resume` does."""
+    """Do what `start_or_resume` does, in a deployment of this release."""
+    session.federation.outputs.require_release()
     with session.record("LaunchRun", **{name: run_input.get(name) for name in RECORDED_FIELDS}):
         started = start_or_resume(session.federation, run_input)
         note(run_id=started.run_id, how=started.how)
@@ -21,7 +22,8 @@ def start_recorded(session: Session, run_input: Mapping[str, Any]) -> StartedRun
 
 
 def resume_recorded(session: Session, run_id: str, rounds: int | None, secure_aggregation: bool | None) -> StartedRun:
-    """Do what `resume_run` does."""
+    """Do what `resume_run` does, in a deployment of this release."""
+    session.federation.outputs.require_release()
     with session.record("LaunchRun", run_id=run_id):
         started = resume_run(session.federation, run_id, rounds, secure_aggregation)
         note(how=started.how)

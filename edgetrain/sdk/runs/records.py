@@ -215,8 +215,8 @@ def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyConditio
         return ()
     # The conditions need the model's privacy from any one round, so that of the first is read.
     first = find_record(federation.runs, keys.round_privacy(run.run_id, 1), ReservedRound)
-    # `origins` say whether the task and the metrics come from public data or have noise. Earlier releases did not
-    # record them, and the conditions are then derived from the data set.
+    # `origins` say whether the task and the metrics come from public data or have noise. If they are unknown, the
+    # conditions are derived from the data set.
     index = None if run.origins else find_record(federation.data, run.index_key, DataIndex)
     return list_run_conditions(run, None if first is None else first.privacy.model, index)
 

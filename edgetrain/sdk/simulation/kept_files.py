@@ -16,7 +16,7 @@ import fcntl
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -50,12 +50,9 @@ from edgetrain.tasks.base import Task
 
 #: The large files that the folders of personal models do not repeat.
 ONLY_SHARED: Final = (keys.PROGRAM_FILE,)
-#: The marker: while this file is in a folder with a run's records, its simulation has not ended. In a marker of an
-#: earlier release, the lines after the first list the results that were already saved.
+#: The marker: while this file is in a folder with a run's records, its simulation has not ended.
 UNFINISHED_FILE: Final = "unfinished.txt"
-UNFINISHED_TEXT: Final = (
-    "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/, and replaces:\n"
-)
+UNFINISHED_TEXT: Final = "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/"
 BUCKETS: Final = ("data", "runs", "models")
 #: A simulation warns if `estimate_kept_bytes` says that its records will be larger.
 MAX_SILENT_BYTES: Final = 200_000_000
@@ -65,28 +62,22 @@ MAX_SILENT_BYTES: Final = 200_000_000
 class ClaimedFolder:
     """A folder that only this simulation uses.
 
-    `is_new` says that it was created for the simulation. `replaced` are the names of the files and subfolders that an
-    earlier, unfinished simulation has saved in it, and that `save_results` removes.
+    `is_new` says that it was created for the simulation.
     """
 
     path: Path
     is_new: bool
-    replaced: tuple[str, ...] = ()
     keeps_records: bool = False
 
     def mark_unfinished(self) -> None:
         """Mark the folder, so that the next simulation may delete this run's records unless it ends."""
-        save_file(self.path / UNFINISHED_FILE, _format_marker(self.replaced))
+        save_file(self.path / UNFINISHED_FILE, f"{UNFINISHED_TEXT}.\n")
 
     def mark_finished(self) -> None:
         """Keep the next simulation from replacing the results."""
         with explain_write_errors(self.path):
             if _read_marker(self.path):
                 (self.path / UNFINISHED_FILE).unlink()
-
-
-def _format_marker(names: Iterable[str]) -> str:
-    return UNFINISHED_TEXT + "".join(f"{name}\n" for name in sorted(names))
 
 
 @contextmanager
@@ -114,7 +105,8 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
         # An earlier save may have been interrupted in the middle of exchanging the files.
         recover_folder(folder)
         if keeps_records or _read_marker(folder):
-            yield ClaimedFolder(folder, is_new, _clear_unfinished(folder), keeps_records)
+            _clear_unfinished(folder)
+            yield ClaimedFolder(folder, is_new, keeps_records)
         elif all((folder / bucket).is_dir() for bucket in BUCKETS):  # its records would be taken for the new model's
             raise _refuse_used(folder)
         else:
@@ -142,30 +134,27 @@ def explain_record_errors(folder: Path, *, is_temporary: bool) -> Iterator[None]
         raise UsageError(f"{sentence}, or set TMPDIR to another folder" if is_temporary else sentence) from error
 
 
-def _clear_unfinished(folder: Path) -> tuple[str, ...]:
-    """Delete the records of an unfinished simulation, and return the names of the results that it has saved.
+def _clear_unfinished(folder: Path) -> None:
+    """Delete the records of an unfinished simulation.
 
     Raises:
         UsageError: the folder has other files.
     """
     marker = folder / UNFINISHED_FILE
     text = _read_marker(folder)
-    # The marker's lines after the first name entries that the unfinished simulation has saved. Without a marker, no
-    # file is its own, so the folder has to be empty.
-    own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if text else set()
+    # Without a marker, no file is its own, so the folder has to be empty.
+    own = {UNFINISHED_FILE, *BUCKETS} if text else set()
     # A saved model has a hidden record of its files' checksums. Those that are unchanged may be replaced, too.
     recorded = {RECORD_FILE, *find_own_files(folder)} if text else set()
     if any(Path(name).parts[0] not in own and name not in recorded for name in list_files(folder)):
         raise _refuse_used(folder)
     if not text:
-        return ()
+        return
     for bucket in BUCKETS:
         if (folder / bucket).exists():
             shutil.rmtree(folder / bucket)
-    saved = tuple(path.name for path in folder.iterdir() if path.name in own and path != marker)
     if [*folder.iterdir()] == [marker]:
         marker.unlink()
-    return saved
 
 
 def _read_marker(folder: Path) -> str:
@@ -252,7 +241,6 @@ def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | Key
             folder.path, is_placeholder=folder.is_new and not any(folder.path.iterdir())
         ) as update:
             stage_model(source, update.staged, folder.path, Format())
-            update.obsolete.extend(name for name in list_files(folder.path) if Path(name).parts[0] in folder.replaced)
     except UsageError as error:
         return UsageError(f"{error}. {_rescue_results(source)}")
     except KeyboardInterrupt as interrupt:

@@ -20,7 +20,7 @@ def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dic
     A run that lacks a setting has no entry for it. Without `names_clients`, for readers who may not see clients' names,
     the settings `sites` and `cohorts` (the clients of each round) are only counted.
     """
-    # Earlier releases did not record which settings a trainer uses. With such a run, all settings are compared.
+    # If it is unknown which settings a run's trainer uses, all settings are compared.
     only_used = all(run.trainer is None or run.trainer_settings is not None for run in runs)
     # `redact_record` hides a private run's data id. `pairs` flattens the settings into names such as `client.epochs`.
     settings = {run.run_id: dict(pairs(_settings(redact_record(run), names_clients, only_used))) for run in runs}

@@ -41,7 +41,7 @@ def choose_best_round(
         raise TaskInvalid(f"round {number} has neither a score nor a loss on the validation examples: {ADD_SCORE}")
     best = BestRound(round=number, metric=metric, value=validation[metric])
     has_improved = True
-    # A run that an earlier release has begun may have chosen by a metric that is no score. Its choice then starts anew.
+    # The choice starts anew if its metric cannot rank this round: it is missing, or is not a score.
     if earlier is not None and earlier.metric in validation and is_score(earlier.metric, classes=classes):
         value = validation[earlier.metric]
         if is_worse(earlier.metric, value, earlier.value):

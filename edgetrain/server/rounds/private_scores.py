@@ -93,7 +93,7 @@ def check_probabilities(
     """
     if isinstance(program, SelfTrainingProgram) or not has_probabilities(program.spec):
         return None
-    # A run of an earlier release may measure on the clients' examples, although it protects whole clients.
+    # Epsilon does not cover results on the clients' own examples.
     if run.input.privacy is not None and not has_public_test(index):
         return None
     x, y = examples

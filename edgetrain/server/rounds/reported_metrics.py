@@ -89,7 +89,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     # `set_thresholds` returns the task's spec with the run's decision thresholds, if it has any.
     spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
     # This also selects the tallies' layout. With `constant_box`, a detector's tally has further counts for a trivial
-    # baseline. Only devices send them, because sites keep the layout of earlier releases.
+    # baseline. Only devices send them.
     from_devices = not run.input.sites
     is_final = reports.terms.work == "evaluate"
     has_histograms = is_final and wants_histogram(run, spec)

@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from edgetrain import keys
+from edgetrain import __version__, keys
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -32,7 +32,14 @@ from edgetrain.storage.executions import Execution
 from tests.helpers.fakes.stores import MemoryStateTable, MemoryStore, MemoryTickets
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:FederatedTraining:"
-OUTPUTS = Outputs("data-bucket", "runs-bucket", "models-bucket", "ledger-table", "arn:aws:states:::stateMachine:F")
+OUTPUTS = Outputs(
+    "data-bucket",
+    "runs-bucket",
+    "models-bucket",
+    "ledger-table",
+    "arn:aws:states:::stateMachine:F",
+    release=__version__,
+)
 CREATED = "2026-01-02T03:04:05.000+00:00"
 DIGEST = "0" * 64
 

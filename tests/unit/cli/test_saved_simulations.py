@@ -169,8 +169,7 @@ def test_a_kill_during_the_baselines_keeps_the_model_and_the_command_works_again
     with pytest.raises(UsageError, match="nowhere"):
         edgetrain.simulate("soil.py", data="nowhere", save="killed")
     assert len(edgetrain.predict("killed", "soil.csv").lines) == 600
-    Path("killed", kept_files.UNFINISHED_FILE).write_text(f"{kept_files.UNFINISHED_TEXT}clients\n")  # as before 0.8
-    write_files(Path("killed"), {"clients/gone/task.json": b"{}"})
+    Path("killed", kept_files.UNFINISHED_FILE).write_text(f"{kept_files.UNFINISHED_TEXT}, and replaces:\n")  # of 0.8
     simulate(save="killed")
     assert {path.name for path in Path("killed").iterdir()} == {path.name for path in Path("trial").iterdir()}
     assert kept_files.UNFINISHED_FILE not in whole_folders.list_files(Path("killed"))

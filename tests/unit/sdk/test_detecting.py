@@ -27,7 +27,7 @@ def test_an_image_and_its_labels():
         ),
         (
             "GET",
-            "https://api.example/api/labels/objects?version=1",
+            "https://api.example/api/labels/objects?version=3",
             {"Authorization": "Bearer token", "Accept": "application/json"},
             None,
         ),

@@ -148,7 +148,7 @@ function clientsCard(
   show();
   const classes = clients.some(({ class_count: count }) => count !== null)
     ? ` The stronger a class's colour, the larger its share of the client's training ${counts.counts_objects ? "objects" : "examples"}.`
-    : " An earlier version has imported these data, and has not counted classes by client.";
+    : " The import has not counted classes by client.";
   const lead = hint(`The largest first.${counts.classes.length > 0 ? classes : ""}`);
   return card("Clients", lead, scrolling("Clients", table.element), status, more);
 }

@@ -126,7 +126,6 @@ class Site(Construct):
             "StateMachine": machine.state_machine_arn,
             "Policy": rules.sha256,
             # This output shows that the state machine can run a *trial*, which only checks that the data can be read.
-            # Those of earlier versions cannot.
             "Trial": "read",
         }
         for name, value in outputs.items():

@@ -49,7 +49,7 @@ def name_naive_forecasts(spec: TaskSpec) -> list[str]:
     if not is_forecast(spec):
         return []
     settings = find_encoding_settings(spec)
-    # A forecast of an earlier version has a fixed list, because its tallies must keep the size that its clients know.
+    # A forecast's settings may fix the list, and with it the size of its tallies.
     if (names := settings.name_summed_answers()) is not None:
         return names
     shape = settings.shape or spec.x.shape

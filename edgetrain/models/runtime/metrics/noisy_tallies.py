@@ -1,9 +1,9 @@
 """The tallies that go with score histograms (`score_histograms.py`) at sites that add noise.
 
 A tally is a vector of counts that the sites add up (`tallies.py`). A noisy one has only the numbers of examples and of
-right answers, which follow from the site's noisy histogram, and so reveal nothing more. Sites of earlier releases send
-only these two counts, so they give the accuracy if the histograms have no sum. A site without noise sends the same
-counts into such a sum, and no others: any other entry would come from that site alone, and so reveal its value.
+right answers, which follow from the site's noisy histogram, and so reveal nothing more. These two counts give the
+accuracy if the histograms have no sum. A site without noise sends the same counts into such a sum, and no others: any
+other entry would come from that site alone, and so reveal its value.
 
 In place of its number of rows, such a tally has the variance of its noise, as a large negative number. Variances add
 up, so a sum itself shows how much noise it has.

@@ -8,8 +8,7 @@ A tally begins with the number of examples and of rows. The *parts* that the tas
 (`tally_parts.py`). Every client derives the same layout from the task's spec (`tally_layout.py`), and these
 options add to it:
 
-- `constant_box`: a detector's tally also has the counts for its baseline. Devices send these; sites keep the layout of
-  earlier releases.
+- `constant_box`: a detector's tally also has the counts for its baseline. Only devices send these.
 - `detailed`: it also has the counts of each class, or the sums of each number, whichever metrics the task names. Such a
   tally is never sent.
 

@@ -69,7 +69,7 @@ async function invite({ signal }: Screen, sites: Sites): Promise<void> {
     field(
       "Proposed epsilon",
       epsilon,
-      "The site's privacy budget for each example; its owner decides. Without one, you could reconstruct its rows. Leave it empty if the site has an earlier Edgetrain.",
+      "The site's privacy budget for each example; its owner decides. Without one, you could reconstruct its rows.",
     ),
   ];
   const work = () =>

@@ -141,16 +141,28 @@ def test_a_run_that_is_not_there(world: Federation, run_id: str) -> None:
 
 
 def test_a_run_whose_chain_was_taken_away_is_not_verified(world: Federation) -> None:
-    take_chain_away(world)
+    for number in range(1, ROUNDS + 1):
+        rewrite_closed(world, number, unchain)
     verdict = verify(world)
     assert found(verdict) == [("unreadable", keys.closed_round(RUN, number), number) for number in (1, 2, 3)]
     assert (verdict.verified, verdict.chained) == (False, False)
 
 
-def take_chain_away(world: Federation) -> None:
-    for number in range(1, ROUNDS + 1):
-        for key in (keys.closed_round(RUN, number), keys.evaluated_round(RUN, number)):
-            rewrite(world, key, lambda document: unchain(document.get("closed", document)))
+def rewrite_closed(world: Federation, number: int, change: Callable[[Any], None]) -> None:
+    """Change a round's closed.json, and its copy in evaluated.json."""
+    for key in (keys.closed_round(RUN, number), keys.evaluated_round(RUN, number)):
+        rewrite(world, key, lambda document: change(document.get("closed", document)))
+
+
+def mend_chain(world: Federation) -> None:
+    """Give the later rounds the checksums of the changed records, so that only their content shows a fault."""
+    for number in range(2, ROUNDS + 1):
+        linked = {
+            "previous_sha256": keys.closed_round(RUN, number - 1),
+            "sealed_sha256": keys.sealed_round(RUN, number),
+        }
+        links = {name: hashlib.sha256(world.runs.get(key)).hexdigest() for name, key in linked.items()}
+        rewrite_closed(world, number, lambda closed, links=links: closed.update(links))  # type: ignore[misc]
 
 
 def unchain(closed: dict[str, Any]) -> None:
@@ -313,11 +325,11 @@ def test_what_changes_no_number_changes_the_chain(world: Federation) -> None:
     ],
     ids=["twice", "tiles", "round", "stranger", "key"],
 )
-def test_a_sealed_list_that_contradicts_itself_is_named_without_a_chain(
+def test_a_sealed_list_that_contradicts_itself_is_named_despite_a_whole_chain(
     world: Federation, change: Callable[[dict[str, Any]], object], key: str, words: str
 ) -> None:
-    take_chain_away(world)
     rewrite(world, keys.sealed_round(RUN, 2), change)  # type: ignore[arg-type]
+    mend_chain(world)
     verdict = verify(world)
     assert any(words in finding.message and finding.key == key for finding in verdict.findings)
     assert {finding.round for finding in verdict.findings} == {2}
@@ -325,9 +337,8 @@ def test_a_sealed_list_that_contradicts_itself_is_named_without_a_chain(
 
 
 def test_an_update_that_was_sealed_and_forgotten_is_named(world: Federation) -> None:
-    take_chain_away(world)
-    for key in (keys.closed_round(RUN, 2), keys.evaluated_round(RUN, 2)):
-        rewrite(world, key, lambda document: document.get("closed", document)["updates"].pop())
+    rewrite_closed(world, 2, lambda closed: closed["updates"].pop())
+    mend_chain(world)
     (finding,) = verify(world).findings
     assert (finding.key, finding.client) == (keys.closed_round(RUN, 2), world.sealed(2).accepted[-1].client)
     assert "neither counts nor refuses" in finding.message
@@ -357,8 +368,7 @@ def test_an_altered_link_of_the_chain_is_named(world: Federation) -> None:
 
 
 def test_a_link_that_was_taken_away_is_named(world: Federation) -> None:
-    for key in (keys.closed_round(RUN, 3), keys.evaluated_round(RUN, 3)):
-        rewrite(world, key, lambda document: unchain(document.get("closed", document)))
+    rewrite_closed(world, 3, unchain)
     verdict = verify(world)
     assert found(verdict) == [("unreadable", keys.closed_round(RUN, 3), 3)]
     assert not verdict.chained
