@@ -14,7 +14,7 @@ from tests.helpers.fakes.federation import ARN, CREATED, PlayedRun, play
 
 @pytest.fixture
 def spent(federation):
-    share = RunShare(run_id="first", rounds=4, noise_multiplier=1.0, sampling_probability=0.5)
+    share = RunShare(run_id="first", rounds=4, noise_multiplier=1.0, sampling_probability=0.5, clients="unknown")
     federation.state_table.change_privacy_budget("digits", lambda budget: budget.model_copy(update={"runs": (share,)}))
 
 

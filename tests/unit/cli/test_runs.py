@@ -1,6 +1,7 @@
 """`edgetrain runs`."""
 
 import itertools
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -168,6 +169,17 @@ def test_resume_of_a_run_that_was_stopped(edgetrain_, federation, going):
     assert (run.status, run.execution_arn, len(run.rounds)) == ("SUCCEEDED", going.arn, 2)
     assert going.arn.endswith(":going.2")
     assert resumed.document == edgetrain_("runs", "show", "going", "--json").document
+
+
+@pytest.mark.parametrize("release", ["0.8.0", None])
+@pytest.mark.parametrize("line", ["runs resume played", "federate --task digits", "train --task digits"])
+def test_a_deployment_of_another_release_can_be_read_but_starts_nothing(edgetrain_, federation, played, release, line):
+    object.__setattr__(federation, "outputs", replace(federation.outputs, release=release))
+    assert edgetrain_("runs", "show", "played").code == 0
+    outcome = edgetrain_(*line.split())
+    assert outcome.code == 2
+    assert "deploy first" in " ".join(outcome.stderr.split())
+    assert list(federation.executions.inputs) == [played.arn]
 
 
 def test_resume_of_a_running_run_follows_it(edgetrain_, federation, going):

@@ -17,7 +17,9 @@ from edgetrain.server.validation.inputs import parse_input
 
 
 def share(noise, probability, rounds):
-    return RunShare(run_id="r", rounds=rounds, noise_multiplier=noise, sampling_probability=probability)
+    return RunShare(
+        run_id="r", rounds=rounds, noise_multiplier=noise, sampling_probability=probability, clients="unknown"
+    )
 
 
 @pytest.mark.parametrize(

@@ -248,15 +248,11 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
     [
         ("it has to wait", True, []),
         ("it is worse", False, ["WorseThanLive"]),
-        # An execution of release 0.7 passes on only the sentence.
-        ("its schedule promotes it after the last stage of its roll-out. Its accuracy is 0.9", None, []),
-        ("it is worse", None, ["WorseThanLive"]),
     ],
 )
 def test_a_version_that_awaits_its_stages_is_not_counted_as_rejected(central, why, awaits_stages, reasons):
     request = {"training_id": "first", "version": 1, "why": why}
-    if awaits_stages is not None:
-        request["decision"] = {**request, "task": "digits", "is_good_enough": False, "awaits_stages": awaits_stages}
+    request["decision"] = {**request, "task": "digits", "is_good_enough": False, "awaits_stages": awaits_stages}
     reject_model(central.stores, RejectModelRequest.model_validate(request))
     assert [measure.reason for measure in central.stores.measures.take()] == reasons
 

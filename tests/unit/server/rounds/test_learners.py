@@ -133,7 +133,7 @@ def test_a_run_of_an_earlier_release_continues_and_verifies_without_a_minimum():
     made = prepared()
     made.start(clients_per_round=None)
     stored = made.runs.objects[keys.run_record(RUN)]
-    stored[-1] = stored[-1].replace(b'"min_group":10,', b"")
+    stored[-1] = stored[-1].replace(b'"min_group":10,', b"").replace(b'{"format":2,', b"{")
     made.play(1)
     assert weights.decode(made.model(1))[WORK + "step"][-1] == 1
     verdict = verify_run(made.runs, made.stores.models, RUN)

@@ -1,4 +1,4 @@
-"""An endpoint's error about one example reaches the caller with its row, also from an earlier release."""
+"""An endpoint's error about one example reaches the caller with its row."""
 
 import json
 from typing import Any
@@ -27,9 +27,8 @@ def send(message: str) -> str:
     [
         send(describe_fault(name_unnamed_example(12), " is wrong")),
         send(describe_fault(Note("a reworded name", "unnamed_example", amount=12), " is wrong")),
-        json.dumps({"error": {"code": "input_invalid", "message": "the input, row 12 is wrong"}}),
     ],
-    ids=["today", "reworded", "release 0.7"],
+    ids=["today", "reworded"],
 )
 def test_the_row_and_the_fault_arrive(body: str) -> None:
     example = find_note(receive(body), "unnamed_example")
