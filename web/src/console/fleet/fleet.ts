@@ -18,7 +18,7 @@ export interface Page<Member> {
   readonly members: readonly Member[];
   /** Position of the next page; null on the last one. */
   readonly next: string | null;
-  /** False while the service is still indexing older members. */
+  /** False while the service is still reading the list, as for a search among runs. */
   readonly isComplete: boolean;
 }
 

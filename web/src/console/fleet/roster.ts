@@ -155,9 +155,8 @@ export class Roster<M extends Member> {
     const count = hasPages
       ? `Page ${number}: ${counted(page.members.length, noun)}.`
       : `${counted(page.members.length, noun)}.`;
-    const indexing = page.isComplete ? "" : ` Older ${noun}s are still being indexed.`;
     this.#table.show(page.members, { anew });
-    setText(this.#place, `${page.members.length === 0 && !hasPages ? none : count}${indexing}`);
+    setText(this.#place, page.members.length === 0 && !hasPages ? none : count);
     const hadFocus = document.activeElement;
     this.#back.hidden = number === 1;
     this.#forward.hidden = page.next === null;
