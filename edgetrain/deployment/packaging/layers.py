@@ -64,7 +64,7 @@ DROPPED: Final = (
     *("numpy/_core/_operand_flag_tests.*", "numpy/_core/_struct_ufunc_tests.*"),
     # These two make bindings from C declarations. Ready-made bindings load only `_cffi_backend`, which stays.
     *("cffi/*", "pycparser/*"),
-    *("pydantic/v1/*", "pydantic/mypy.py"),  # its earlier API, and its plugin for mypy
+    *("pydantic/v1/*", "pydantic/mypy.py"),  # its first version, and its plugin for mypy
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
     *IMAGE_FORMATS,
