@@ -166,6 +166,7 @@ def test_a_round_without_drawn_clients_contains_only_noise(federation):
         key = keys.closed_round(RUN, empty - 1)
         model = {"key": keys.global_model(RUN, 0), "sha256": hashlib.sha256(federation.model(0)).hexdigest()}
         before = {"round": empty - 1, "base": model, "next": model, "updates": [], "refused": [], "examples": 0}
+        before |= dict.fromkeys(("previous_sha256", "cohort_sha256", "sealed_sha256"), model["sha256"])
         federation.runs.put(key, json.dumps(before | {"train_loss": None, "started_at": 0, "closed_at": 0}).encode())
     federation.select(empty)
     assert federation.seal(empty) == ()
