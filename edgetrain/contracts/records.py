@@ -152,8 +152,8 @@ class RunRecord(Contract):
     trainer: Sha256 | None = optional("The hash of the task's code, if it has its own trainer.")
     trainer_settings: TrainerSettings = None
     learner: LearnerSpec | None = optional("The task's learner, such as trees, if it has one.")
-    #: With a learner: the fewest examples behind a threshold.
-    min_group: int = Field(ge=1)
+    #: The fewest examples behind a learner's threshold, and in its round. It is 0 without a learner.
+    min_group: int = Field(ge=0)
     #: The metrics that are means over clients. Only a trainer has such.
     client_means: tuple[str, ...] | Literal["all"]
     #: What clients need for the run's program (`edgetrain.federated.protocol.features`).
@@ -235,8 +235,8 @@ class RunRecord(Contract):
         # A run's start raises the default of `max_examples` if an imported client has more examples.
         if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
             filled = filled.model_copy(update={"max_examples": self.input.max_examples})
-        frozen = {name: getattr(self.input, name) for name in set(self.frozen_defaults) - given.model_fields_set}
-        filled = filled.model_copy(update=frozen)
+        for name in set(self.frozen_defaults) - given.model_fields_set:
+            filled = filled.model_copy(update={name: getattr(self.input, name)})
         # In a run that cannot go back, the default of `keep` is the same as `last`.
         if not self.may_go_back and "best" not in (given.keep, self.input.keep):
             filled = filled.model_copy(update={"keep": self.input.keep})

@@ -51,7 +51,7 @@ def _fill_first_format(record: dict[str, Any]) -> dict[str, Any]:
         "count_sensitivity": 0.5 if is_of_0_2 else 1.0,
         "counts_device_rounds": not is_of_0_2,
         # Release 0.6 grew trees without a minimum.
-        "min_group": 1,
+        "min_group": 1 if "learner" in record else 0,
         # Release 0.3 did not list them. All that a trainer's clients reported was averaged.
         "client_means": "all" if "trainer" in record and is_reported else (),
         "frozen_defaults": ("round_timeout_seconds",) if has_fixed_timeout else (),

@@ -191,12 +191,12 @@ def require_privacy(stores: RoundStores, run_input: RunInput) -> None:
         refuse_without_privacy(stores.state_table.privacy_budget(run_input.task))
 
 
-def require_group(examples: int, min_group: int | None, round_number: int) -> None:
+def require_group(examples: int, min_group: int, round_number: int) -> None:
     """Raise `QuorumNotReached` if a learner's sums are those of a small group, whose labels its model would show.
 
-    `min_group` is the run's, and None if it has no learner.
+    `min_group` is the run's, and 0 if it has no learner.
     """
-    if min_group is not None and examples < min_group:
+    if examples < min_group:
         raise QuorumNotReached(
             f"round {round_number}: the updates have {counted(examples, 'example')} in all, and the model would show "
             f"their labels: expected at least {min_group}; add data, or raise clients_per_round"

@@ -205,7 +205,7 @@ def _build_run_record(
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
         learner=spec.learner,
-        min_group=limits.MIN_GROUP,
+        min_group=0 if spec.learner is None else limits.MIN_GROUP,
         trainer_settings=spec.select_trainer_settings(client),
         client_means=client_means,
         program_features=list_program_features(spec),

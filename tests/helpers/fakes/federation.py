@@ -128,7 +128,7 @@ class PlayedRun:
             clients=None,
             count_sensitivity=1,
             counts_device_rounds=True,
-            min_group=10,
+            min_group=0,
             client_means=(),
         )
         write_record(federation.runs, keys.run_record(run_id), record)

@@ -33,7 +33,7 @@ def read(name: str, without: tuple[str, ...] = (), **changes: Any) -> RunRecord:
 
 @pytest.mark.parametrize(
     ("name", "clients", "min_group", "sensitivity", "counts_device_rounds"),
-    [("cut_0_1", None, 1, 1, True), ("private_0_2", 12, 1, 0.5, False), ("trees_0_8", 3, 10, 1, True)],
+    [("cut_0_1", None, 0, 1, True), ("private_0_2", 12, 0, 0.5, False), ("trees_0_8", 3, 10, 1, True)],
 )
 def test_a_run_gets_the_values_with_which_it_began(
     name: str, clients: int | None, min_group: int, sensitivity: float, counts_device_rounds: bool
