@@ -45,8 +45,8 @@ MAIN_STACK = "EdgetrainEdge"
 LATER_STACKS = {"EdgetrainCentral": "central training", "EdgetrainObservability": "alarms and a dashboard"}
 #: The stack of the mask keeper, which follows the user pool, unless the setting `mask_keeper` leaves it out.
 MASK_KEEPER = "EdgetrainMaskKeeper"
-#: Prefixes of the outputs that the CDK adds for references between the stacks.
-BETWEEN_STACKS = ("ExportsOutput", "PublishOutput")
+#: The prefix of the outputs that the CDK adds for references between the stacks.
+BETWEEN_STACKS = "ExportsOutput"
 #: Suffix of the outputs for endpoints, such as `ObjectsEndpoint`.
 ENDPOINT = "Endpoint"
 

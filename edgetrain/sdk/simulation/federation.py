@@ -2,12 +2,13 @@
 
 from typing import Any, Final, cast
 
+from edgetrain import __version__
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.server.rounds.shared import RoundStores
 
 #: Placeholders for the names of a deployment's three buckets, its state table and its state machine.
-OUTPUTS: Final = Outputs("data", "runs", "models", "ledger", "simulation")
+OUTPUTS: Final = Outputs("data", "runs", "models", "ledger", "simulation", release=__version__)
 
 
 class _NoExecutions:

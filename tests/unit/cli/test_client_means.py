@@ -34,9 +34,8 @@ def earlier(federation) -> PlayedRun:
     run.reported(1, 0.9)
     run.publish(0.9)
     record = read_record(federation.runs, key := keys.run_record("old"), RunRecord)
-    federation.runs.put(
-        key, record.model_copy(update={"trainer": DIGEST, "devices_report": True}).model_dump_json().encode()
-    )
+    changed = record.model_copy(update={"trainer": DIGEST, "devices_report": True})
+    federation.runs.put(key, changed.model_dump_json(exclude={"format", "client_means"}).encode())
     manifest = read_record(federation.models, key := keys.model_file("digits", 1, keys.MANIFEST_FILE), Manifest)
     federation.models.put(key, manifest.model_dump_json().replace(keys.PROGRAM_FILE, keys.TRAINER_FILE).encode())
     return run

@@ -78,7 +78,7 @@ def test_uses_without_privacy_are_listed_and_void_the_epsilon(edgetrain_, federa
     assert found.cohort_epsilon > found.epsilon
     shown = edgetrain_("privacy", "show", "digits")
     assert shown.stdout.startswith("digits: no epsilon holds, because the data were used without privacy")
-    assert "An earlier version began first" in shown.stderr
+    assert "first published more than epsilon covers" in shown.stderr
 
 
 def test_a_comparison_with_central_training_is_refused_under_a_budget(edgetrain_, federation):

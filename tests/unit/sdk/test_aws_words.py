@@ -150,7 +150,7 @@ def test_outputs_of_all_stacks_without_references_between_stacks():
         stub,
         stack("EdgetrainStorage", DataBucket="d", RunsBucket="r", ExportsOutputRefData="d"),
         stack("EdgetrainFederated", StateMachineArn="a"),
-        stack("EdgetrainInference", ObjectsEndpoint="e", PublishOutputRefObjects="e"),
+        stack("EdgetrainInference", ObjectsEndpoint="e"),
     )
     assert read_outputs(SimpleNamespace(stack=None, client=lambda _: client)) == {
         "DataBucket": "d",
