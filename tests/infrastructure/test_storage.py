@@ -232,12 +232,10 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "PublisherKeyId": "${PublisherKey}",
         "SettingCount": "0",
     }
-    # The other exports are for EdgetrainObservability, whose references are weak.
     own = {name: text(output["Value"]) for name, output in federated.items()}
     machine = "TrainingFederatedTraining"
     assert own == {
         "StateMachineArn": f"${{{machine}}}",
-        "StateMachineName": f"${{{machine}.Name}}",
         "NoiseRoleArn": "${NoiseRole.Arn}",
         "MaskKeeper": "${KeepMasksFunction.Arn}",
         "Architecture": "x86_64",

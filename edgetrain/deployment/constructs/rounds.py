@@ -453,7 +453,6 @@ class Rounds(Construct):
         """Return the stack outputs by which commands find the state machine and learn how it was deployed."""
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
-            "StateMachineName": self.state_machine.state_machine_name,
             "NoiseRoleArn": self.noise_role.role_arn,
             "Architecture": self._architecture,
             "ClientMemorySize": str(self._memory.client_mb),
