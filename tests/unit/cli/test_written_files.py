@@ -256,7 +256,6 @@ WITHOUT_ROW = {
     "demo --out": "it needs a cloud; tests/walkthroughs/ runs it",
     **{f"demo {name} --out": "as `demo`" for name in DEMOS},
     "models import-pretrained folder": "it is only read, unlike the folder of `app`",
-    **{f"demo-{name} --out": "an earlier name" for name in DEMOS[1:]},
     "device run --keep": "written through `Disk`, whose failures the tests of devices inject",
 }
 #: Options and arguments whose paths are only read, or have Edgetrain's own state.
