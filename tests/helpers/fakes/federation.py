@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from edgetrain import keys
+from edgetrain import __version__, keys
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -32,7 +32,14 @@ from edgetrain.storage.executions import Execution
 from tests.helpers.fakes.stores import MemoryStateTable, MemoryStore, MemoryTickets
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:FederatedTraining:"
-OUTPUTS = Outputs("data-bucket", "runs-bucket", "models-bucket", "ledger-table", "arn:aws:states:::stateMachine:F")
+OUTPUTS = Outputs(
+    "data-bucket",
+    "runs-bucket",
+    "models-bucket",
+    "ledger-table",
+    "arn:aws:states:::stateMachine:F",
+    release=__version__,
+)
 CREATED = "2026-01-02T03:04:05.000+00:00"
 DIGEST = "0" * 64
 
@@ -106,6 +113,7 @@ class PlayedRun:
         given = RunInput.model_validate({**document, "run_id": run_id})
         run = cls(federation, run_id, arn, given)
         record = RunRecord(
+            format=2,
             run_id=run_id,
             task=given.task,
             input=given,
@@ -117,6 +125,11 @@ class PlayedRun:
             execution_arn=arn,
             created_at=CREATED,
             code_version="0",
+            clients=None,
+            count_sensitivity=1,
+            counts_device_rounds=True,
+            min_group=0,
+            client_means=(),
         )
         write_record(federation.runs, keys.run_record(run_id), record)
         federation.state_table.create_run(
@@ -194,6 +207,9 @@ class PlayedRun:
             ),
             refused=tuple(self.refuse(number, name) for name in bad),
             examples=10 * len(accepted),
+            previous_sha256=DIGEST,
+            cohort_sha256=DIGEST,
+            sealed_sha256=DIGEST,
             train_loss=0.5,
             started_at=1000.0,
             closed_at=1001.0,

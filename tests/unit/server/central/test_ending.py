@@ -236,9 +236,8 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
     ended = promoted(central, version)
     assert (ended.state, pointer(central)) == ("REJECTED", None)
     assert "no such file" in ended.why
-    reject_model(
-        central.stores, RejectModelRequest(training_id="first", version=version, why=ended.why), clock=lambda: 0.0
-    )
+    request = RejectModelRequest(training_id="first", version=version, why=ended.why, decision=ended)
+    reject_model(central.stores, request, clock=lambda: 0.0)
     assert outcome(central).status == "REJECTED"
     (measure,) = [measure for measure in central.stores.measures.take() if measure.name == "RejectModelRejected"]
     assert measure.reason == "EndpointFailed"
@@ -249,15 +248,11 @@ def test_a_version_that_fails_its_test_is_rejected(central, models):
     [
         ("it has to wait", True, []),
         ("it is worse", False, ["WorseThanLive"]),
-        # An execution of release 0.7 passes on only the sentence.
-        ("its schedule promotes it after the last stage of its roll-out. Its accuracy is 0.9", None, []),
-        ("it is worse", None, ["WorseThanLive"]),
     ],
 )
 def test_a_version_that_awaits_its_stages_is_not_counted_as_rejected(central, why, awaits_stages, reasons):
     request = {"training_id": "first", "version": 1, "why": why}
-    if awaits_stages is not None:
-        request["decision"] = {**request, "task": "digits", "is_good_enough": False, "awaits_stages": awaits_stages}
+    request["decision"] = {**request, "task": "digits", "is_good_enough": False, "awaits_stages": awaits_stages}
     reject_model(central.stores, RejectModelRequest.model_validate(request))
     assert [measure.reason for measure in central.stores.measures.take()] == reasons
 
