@@ -212,7 +212,6 @@ SEARCHED_CHANGES: Final = 1_000  # one request looks through this many for those
 SHOWN_DEVICE_STATES: Final = 50
 DEVICE_STATE_DAYS: Final = 365
 RECENT_DEVICE_RUNS: Final = 5
-NAMES_AT_ONCE: Final = 500  # devices of earlier versions that one request adds to the index of names
 
 # Feedback: images with corrected boxes.
 FEEDBACK_OBJECTS: Final = 256  # per image: a device sends up to `MAX_DETECTIONS`
@@ -240,7 +239,6 @@ DEVICE_REFUSED_SHARE: Final = 0.1  # of its recent input, from which a device is
 DEVICE_SILENT_SECONDS: Final = 2 * 24 * 3600  # without a report; twice the longest polling interval
 SMALL_FLEET_DEVICES: Final = 100  # of a task: a request reads up to this many, and the stored summary of more
 SAMPLED_DEVICES: Final = 1_000  # of a task: up to this many are counted, and the number of more is estimated from them
-REPORTS_AT_ONCE: Final = 200  # of earlier releases, that one tick adds to the record of their tasks' devices
 FLEET_CHANGED_DEVICES: Final = 250  # by one request that suspends, restores or revokes a whole fleet
 FLEET_SEARCHED_DEVICES: Final = 500  # by one request for the unhealthy ones; fewer if they have several tasks
 #: The version of its program that a device or a site reports.

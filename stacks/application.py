@@ -227,6 +227,7 @@ def add_stacks(
         mask_keeper=mask_keeper,
         keep_updates_days=settings.keep_updates_days,
         memory=settings.memory,
+        publisher=storage_stack.publisher,
     )
     endpoints = None
     if settings.serving.is_deployed:
@@ -240,6 +241,7 @@ def add_stacks(
         storage=storage,
         endpoints=endpoints,
         federated=federated.state_machine,
+        migration=federated.migration,
         target=target,
         archives=archives,
         artifacts=artifacts,

@@ -61,13 +61,16 @@ from edgetrain.common.key_patterns import (
 from edgetrain.deployment.constructs.container_image import ContainerImage
 from edgetrain.deployment.constructs.encryption_key import allow_output_encryption
 from edgetrain.deployment.constructs.layers import Layers
-from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.least_privilege_function import PART, to_folder_name
+from edgetrain.deployment.constructs.migration import Migration
 from edgetrain.deployment.constructs.rounds import READS_BUDGETS
 from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
 from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from stacks.central_settings import CentralSettings
 from stacks.constructs.central_workflow import CentralFunctions, CentralWorkflow
 from stacks.constructs.notebook_instance import NotebookInstance
@@ -170,6 +173,7 @@ class CentralStack(Stack):
         settings: CentralSettings,
         endpoints: InferenceStack | None,
         federated: sfn.StateMachine,
+        migration: Migration,
         target: Target,
         archives: LayerArchives,
         artifacts: ServingArtifacts,
@@ -184,12 +188,14 @@ class CentralStack(Stack):
             settings: The settings of central training, from the CDK context.
             endpoints: The stack with the endpoints, or None in a deployment without serving.
             federated: The state machine `FederatedTraining`, which only the optional notebook instance needs.
+            migration: The function that migrates the stored data.
             target: The Python runtime and the processor architecture of the functions.
             archives: The zip files of the functions' layers.
             artifacts: The folders from which container images are built.
             lambdas: The folder with the functions' handlers.
         """
         super().__init__(scope, construct_id, description="Edgetrain: central training")
+        self.node.set_context(PART, "central")
         if settings.image_uri is None:
             lock = {"LOCK": GPU_LOCK} if settings.trains_on_gpus else {}
             image = ContainerImage.build(self, artifacts.training_image, TARGET, lock)
@@ -229,6 +235,8 @@ class CentralStack(Stack):
         self.functions["RunSchedules"] = create_central_schedules(
             self, workflow.state_machine, settings, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
+        migration.run_after(self, self.functions.values(), workflow.state_machine)
+        CfnOutput(self, FORMAT_OUTPUTS["central"], value=str(FORMAT))
         arn = workflow.state_machine.state_machine_arn
         # Commands find an output by its exact name, so the logical id that the CDK would generate is overridden.
         CfnOutput(self, "CentralTrainingOutput", value=arn).override_logical_id("CentralTrainingArn")

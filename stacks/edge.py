@@ -27,10 +27,13 @@ from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.contracts.scopes import written
 from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import PART
 from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.server.api.routes.base import ApiRoute
 from stacks.constructs.answer_file import create_answer_file
 from stacks.constructs.fleet_watch import create_fleet_watch
@@ -103,8 +106,8 @@ class EdgeStack(Stack):
     distribution's URL, and the API's authoriser needs the web client's id. The stack also has the functions WatchFleet
     and RunSchedules. `stacks/observability.py` monitors its `api` and its `functions`.
 
-    Outputs: `ApiId`, `ApiUrl`, `AuthorizerId`, `PromotionArn`, `StartRound`, `WebClientId`, `WebUrl`, `WebBucket`,
-    `DistributionId` if there is a distribution, and the results of `Setup`.
+    Outputs: `ApiFormat`, `ApiId`, `ApiUrl`, `AuthorizerId`, `PromotionArn`, `StartRound`, `WebClientId`, `WebUrl`,
+    `WebBucket`, `DistributionId` if there is a distribution, and the results of `Setup`.
     """
 
     def __init__(
@@ -147,6 +150,7 @@ class EdgeStack(Stack):
             lambdas: The folder with the functions' handlers.
         """
         super().__init__(scope, construct_id, description="Edgetrain: the API and the web app")
+        self.node.set_context(PART, "api")
         # The order follows the dependencies: the API without routes, the functions, the site, the web client, and only
         # then the routes, whose authoriser needs the client's id. The functions that run each minute and `Setup` come
         # last.
@@ -214,6 +218,7 @@ class EdgeStack(Stack):
             self, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
         self.functions["RunSchedules"] = create_edge_schedules(route_functions)
+        migrated = federated.migration.run_after(self, self.functions.values(), api, site)
         # `Setup` has the custom resources that fill the deployment and invite its operator during `cdk deploy`.
         if setup_files is not None or operator is not None:
             setup = Setup(
@@ -227,7 +232,7 @@ class EdgeStack(Stack):
                 inference=inference,
                 site=site,
                 client_id=client.client_id,
-                after=(api, site),
+                after=(api, site, migrated),
                 target=target,
                 layers=layers,
                 lambdas=lambdas,
@@ -235,6 +240,7 @@ class EdgeStack(Stack):
             self._add_outputs(setup.results)
         self._add_outputs(
             {
+                FORMAT_OUTPUTS["api"]: str(FORMAT),
                 "ApiId": api.api.api_id,
                 "ApiUrl": api.url,
                 "AuthorizerId": authorizer.authorizer_id,

@@ -7,6 +7,7 @@ this stack, and passes it to the stacks of the API and of observability, which r
 from pathlib import Path
 
 from aws_cdk import CfnOutput, Stack
+from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain.common.function_memory import FunctionMemory
@@ -31,6 +32,7 @@ class FederatedStack(Stack):
         mask_keeper: str | None = None,
         keep_updates_days: int | None = None,
         memory: FunctionMemory = DEFAULT_MEMORY,
+        publisher: kms.IKey | None = None,
         lambdas: Path = LAMBDAS,
     ) -> None:
         """Create the resources.
@@ -44,6 +46,7 @@ class FederatedStack(Stack):
             mask_keeper: The ARN of the mask keeper's function, which secure aggregation needs.
             keep_updates_days: The days after which updates without noise are deleted; None keeps them.
             memory: The memory of the functions that hold a whole model.
+            publisher: The key with which a migration renews the signatures of versions.
             lambdas: The folder with the functions' handlers.
         """
         super().__init__(scope, construct_id, description="Edgetrain: federated training")
@@ -58,10 +61,12 @@ class FederatedStack(Stack):
             mask_keeper=mask_keeper,
             keep_updates_days=keep_updates_days,
             memory=memory,
+            publisher=publisher,
             lambdas=lambdas,
         )
         self.functions = rounds.functions
         self.state_machine = rounds.state_machine
+        self.migration = rounds.migration
         self.mask_keeper = mask_keeper
         self.memory = memory
         # Commands find the state machine through these outputs.

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 ExecutionAction = Literal["StartExecution", "DescribeExecution", "ListExecutions", "StopExecution"]
-TableAction = Literal["GetItem", "BatchGetItem", "PutItem", "UpdateItem", "DeleteItem", "Query"]
+TableAction = Literal["GetItem", "BatchGetItem", "PutItem", "BatchWriteItem", "UpdateItem", "DeleteItem", "Query"]
 
 
 @dataclass(frozen=True, kw_only=True)

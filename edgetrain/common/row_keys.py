@@ -6,10 +6,9 @@ text. So numbers are padded with zeros, and are subtracted from a large one if t
 
 The stores in `edgetrain/server/state/` read and write the rows, and explain them in full. The IAM grants name
 partitions with the same functions, often with `*` as an argument. Stored rows keep their keys, so a change here hides
-them from the code. "Earlier versions" and "earlier releases" both mean earlier releases of Edgetrain.
+them from the code.
 
-- An *index* is a partition with extra rows in another order, which the code maintains itself. A row of *progress*
-  records how far the rows from before that index have been added to it.
+- An *index* is a partition with extra rows in another order, which the code maintains itself.
 - A *check-in* is the row of a device or browser that asks for a task's work.
 - *Counts* are histograms of a model's input and answers. A *source* of counts is a device or the endpoint, and a
   *judgement* says whether they have drifted. WatchFleet is the function that judges them each minute.
@@ -28,8 +27,6 @@ DYNAMO_SEAL: Final = "SEAL"
 DYNAMO_VERSION: Final = "VERSION#"
 #: The partition of the index of runs, which has each run by id, by number and by time.
 DYNAMO_RUN_INDEX: Final = "RUN-INDEX"
-#: The sort key of the index's row which says that the runs of earlier releases have been added.
-DYNAMO_EARLIER_RUNS: Final = "EARLIER"
 #: The beginning of all sort keys from `dynamo_run_time`.
 DYNAMO_RUN_TIME: Final = "TIME#"
 
@@ -84,8 +81,6 @@ def dynamo_open(task: str) -> str:
     return f"OPEN#{task}"
 
 
-#: The sort key, in the same partition, under which earlier versions stored the fleet's size. It is not a valid run id.
-DYNAMO_FLEET: Final = "#FLEET"
 #: The partition of a sample of the clients that poll the API, from which the API estimates their number.
 DYNAMO_POLLERS: Final = "POLLERS"
 
@@ -126,13 +121,13 @@ def dynamo_reporters(task: str) -> str:
     return f"REPORTERS#{task}"
 
 
-#: The row that says how far the reports of earlier releases have been added to the partitions `dynamo_reporters`.
-DYNAMO_REPORTERS_PROGRESS: Final = ("REPORTERS-PROGRESS", "PROGRESS")
+#: The partition of the summaries of large fleets.
+DYNAMO_FLEET_SUMMARIES: Final = "REPORTERS-PROGRESS"
 
 
 def dynamo_fleet_summary(task: str) -> tuple[str, str]:
-    """Return the key of a large fleet's summary. Its partition has what WatchFleet records about tasks' devices."""
-    return DYNAMO_REPORTERS_PROGRESS[0], f"SUMMARY#{task}"
+    """Return the key of a large fleet's summary."""
+    return DYNAMO_FLEET_SUMMARIES, f"SUMMARY#{task}"
 
 
 #: The partition of sites; the sort key is the site's name.
@@ -178,13 +173,9 @@ def keeper_round(nonce: str, run_id: str, round_number: int) -> tuple[str, str]:
 
 #: The partition of the enrolled devices; the sort key is the device's id.
 DYNAMO_DEVICES: Final = "DEVICES"
-#: The index of the devices by name (`dynamo_device_name`), and its row of progress.
+#: The indexes of the devices by their name, and by that of their fleet; the sort key is from `dynamo_device_name`.
 DYNAMO_DEVICE_NAMES: Final = "DEVICE-NAMES"
-DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
-#: The index of the devices by the name of their fleet. Its row of progress covers both indexes, so only earlier
-#: releases write `DYNAMO_NAMES_PROGRESS`.
 DYNAMO_FLEET_MEMBERS: Final = "FLEET-MEMBERS"
-DYNAMO_FLEETS_PROGRESS: Final = (DYNAMO_NAMES_PROGRESS[0], "FLEETS")
 # The partition of enrolment codes; the sort key is the code's SHA-256.
 DYNAMO_ENROLMENTS: Final = "ENROLMENTS"
 #: The partition of the audit trail of changes through the API, newest first.
@@ -195,8 +186,8 @@ DYNAMO_ACTIONS: Final = "ACTIONS"
 DYNAMO_NEWEST_CODES: Final = "NEWEST-CODES"
 #: The row that a running `edgetrain doctor --deployed` holds as a lock.
 DYNAMO_DOCTOR: Final = ("DOCTOR", "LEASE")
-#: The row of the last upgrade by `edgetrain up` or `edgetrain deploy`.
-DYNAMO_UPGRADE: Final = ("DEPLOYMENT", "UPGRADE")
+#: The partition of the migration's progress; the sort key is a `DeploymentPart`.
+DYNAMO_MIGRATION: Final = "MIGRATION"
 #: The partition of each task's current roll-out; the sort key is the task.
 DYNAMO_ROLLOUTS: Final = "ROLLOUTS"
 #: The partition of the devices' latest reports; the sort key is from `dynamo_report`.

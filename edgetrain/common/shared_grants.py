@@ -7,12 +7,12 @@ from edgetrain.common.grants import Rows
 
 #: The grants of a function that reads the record of a task's devices (edgetrain/server/state/fleet/task_devices.py).
 READS_TASK_DEVICES: Final = (
-    Rows(actions=("Query",), partitions=(key_patterns.REPORTERS, key_patterns.CHECK_INS, row_keys.DYNAMO_REPORTS)),
+    Rows(actions=("Query",), partitions=(key_patterns.REPORTERS, key_patterns.CHECK_INS)),
     Rows(
         actions=("BatchGetItem",),
         partitions=(key_patterns.CHECK_INS, row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_DEVICES),
     ),
-    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
+    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_FLEET_SUMMARIES,)),
 )
 #: With these and the roll-outs, a function finds the devices that share counts.
 READS_SHARING: Final = Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SOURCES,))
@@ -31,5 +31,5 @@ CHANGES_SCHEDULES: Final = (
     ),
     Rows(actions=("DeleteItem",), partitions=(row_keys.DYNAMO_ATTENTION,)),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
-    Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.dynamo_attempts("*"),)),
+    Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"),)),
 )

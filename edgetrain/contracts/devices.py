@@ -244,11 +244,10 @@ class Rollout(Contract):
     input_kinds: tuple[tuple[Version, str], ...] | None = optional()
     #: The `sequence` of the roll-out's first order, if the order has been renewed since.
     first_sequence: int | None = optional()
-    #: Its place among the task's roll-outs and rollbacks. Rows of earlier releases lack it, and `number` then returns
-    #: the sequence of the first order.
-    ordinal: int | None = optional()
+    #: Its place among the task's roll-outs and rollbacks, from 1. Operators see this as its `sequence`.
+    ordinal: int = Field(ge=1)
     stages: Stages | None = optional()
-    #: A roll-out to all devices has none. Nor has one of an earlier release, which selects by `percent` alone.
+    #: A roll-out to all devices has none.
     selection: Selection | None = optional()
     halt_reason: str | None = optional()
     #: If it is a rollback: the version that the devices have left.
@@ -257,7 +256,7 @@ class Rollout(Contract):
     @property
     def number(self) -> int:
         """Return its place among the task's roll-outs and rollbacks, from 1. Operators see this as its `sequence`."""
-        return self.ordinal or self.first_order.sequence
+        return self.ordinal
 
     @property
     def ordered(self) -> RolloutOrder:

@@ -61,11 +61,6 @@ def is_earlier_postponement(why: str) -> bool:
     return why.startswith("its schedule promotes it after the last stage of its roll-out")
 
 
-def is_earlier_summary_about(summary: str, device: str) -> bool:
-    """Return whether the summary of a judgement of drift that has no `only_device` is about this device."""
-    return summary.startswith(f"Device {device} ")
-
-
 def is_earlier_caveat_on_clients(caveat: str) -> bool:
     """Return whether one of a data set's `earlier_caveats` concerns only the clients' test sets, and not the common."""
     return "own test sets" in caveat

@@ -8,7 +8,7 @@ from edgetrain.contracts.base import Contract, Identifier
 class VersionPromotion(Contract):
     """A promotion that the API has started.
 
-    `before` is the content of `served.json` at that time. Only earlier releases set `config`.
+    `before` is the content of `served.json` at that time.
     """
 
     id: Identifier
@@ -16,7 +16,6 @@ class VersionPromotion(Contract):
     version: int = Field(ge=1)
     endpoint: str
     before: str | None
-    config: str | None = None
     is_live: bool = False
     #: Set if the version is poor, or worse than the live one.
     #: The state machine passes every field on, so none may be left out.

@@ -5,10 +5,8 @@ function RunSchedules advances it once a minute, and keeps all its state in thes
 epsilon from the schedule's budgets when it starts (docs/adr/0086-one-tick-one-signal.md#schedules).
 
 A *roll-out* gives a version to devices, possibly in *stages* of growing size, and has a `sequence` number. It *halts*
-if the version fails. A *yardstick* has the results that earlier versions have reliably reached, so that small losses
-cannot add up. A *restore* of the state table from a backup pauses all schedules, because it forgets erasures and spent
-privacy. Fields with `optional` or `exclude_if` are left out of the JSON at their defaults, so that earlier releases can
-read the rows.
+if the version fails. A *restore* of the state table from a backup pauses all schedules, because it forgets erasures
+and spent privacy.
 """
 
 from datetime import UTC, datetime
@@ -22,7 +20,6 @@ from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.versions import ServedPointer
 from edgetrain.contracts.waiting import WaitReason
-from edgetrain.contracts.yardsticks import Yardstick
 
 #: A task has at most one schedule of each name. `deployed` is that of the setting `-c retrain`.
 ScheduleName = Literal["retrain", "evaluate", "deployed"]
@@ -81,7 +78,6 @@ class Attempt(Contract):
     why: str = ""
     ended_at: str | None = None
     promoted_at: str | None = optional("When the schedule itself made its version live.")
-    yardstick: Yardstick | None = optional("Only release 0.8 has stored it.")
 
     def has_written(self, pointer: ServedPointer | None) -> bool:
         """Return whether a pointer to the live version is that of this attempt's own promotion."""
@@ -147,11 +143,6 @@ class TaskSchedule(Contract):
     problem: Attempt | None = Field(default=None, description="The ended attempt that still needs attention.")
     problem_since: str | None = optional("Since when attempts have had the outcome of `problem`.")
     release: Attempt | None = optional("The ended attempt whose version is in stages, live, or being withdrawn.")
-    yardsticks: dict[str, Yardstick] = Field(
-        default={},
-        exclude_if=lambda kept: not kept,
-        description="What a successor has to reach, by version. Only release 0.8 has stored it here.",
-    )
     #: The attempt in progress. It is in this row, so that one conditional write claims a due time.
     current: Attempt | None = None
 

@@ -32,6 +32,8 @@ NEXT_STEP: Final = "NextStep"
 SETTING_OUTPUT: Final = "Setting"
 #: The output with the release of Edgetrain whose rounds are deployed.
 RELEASE_OUTPUT: Final = "Release"
+#: A part of the deployment -> the output with the format to which its stack has migrated the stored data.
+FORMAT_OUTPUTS: Final = {"rounds": "RoundsFormat", "api": "ApiFormat", "central": "CentralFormat"}
 #: Is set by a command that passes all settings to the synthesis. That then reads none from the deployment, and gives no
 #: advice on the CDK's commands.
 DEPLOYING_VARIABLE: Final = "EDGETRAIN_DEPLOYING"

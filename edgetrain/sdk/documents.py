@@ -404,9 +404,9 @@ class DoctorFinding(Document):
 
 
 class UpgradeStep(Document):
-    """A step of docs/upgrading.md."""
+    """A step that the migration has yet to take, or that it has left to a person."""
 
-    release: str = Field(description="The last release that needs it.")
+    release: str = Field(description="The deployed release.")
     topic: str
     text: str
 
@@ -419,11 +419,11 @@ class DeployedRelease(Document):
     newest: str | None = Field(default=None, description="The same as `oldest`, unless only a range is known.")
     is_recorded: bool = Field(default=False, description="Whether the deployment itself names its release.")
     upgraded_from: str | None = Field(
-        default=None, description="What `oldest` was before `edgetrain up` or `edgetrain deploy` upgraded it."
+        default=None, description="The release that has migrated its data before; null if that is not recorded."
     )
-    is_upgrade_unfinished: bool = Field(default=False, description="Whether that command has not reached its end.")
+    is_upgrade_unfinished: bool = Field(default=False, description="Whether its data are not migrated yet.")
     steps: tuple[UpgradeStep, ...] = Field(
-        default=(), description="The steps of the upgrade to the installed release, before and after it."
+        default=(), description="What is left of the migration to the installed release."
     )
 
 

@@ -246,6 +246,13 @@ def delete_noncurrent(store: ObjectStore, key: str) -> None:
     store.delete([one for one in store.versions(key) if one.key == key and not one.is_latest])
 
 
+def delete_prefix(store: ObjectStore, prefix: str) -> int:
+    """Delete all versions of the keys with this prefix, and return the number of keys."""
+    versions = list(store.versions(prefix))
+    store.delete(versions)
+    return len({version.key for version in versions})
+
+
 def parse_record[Record: Contract](body: bytes, key: str, kind: type[Record]) -> Record:
     """Parse and validate the JSON document `body` that is stored under `key`.
 

@@ -39,6 +39,8 @@ BATCH_KEYS: Final = 100
 BATCHES_AT_ONCE: Final = 8
 BATCH_TRIES: Final = 8
 BATCH_WAIT_SECONDS: Final = 0.05
+#: The items in one BatchWriteItem.
+BATCH_ITEMS: Final = 25
 #: Concurrent conditional writes. DynamoDB has no batch of them.
 WRITES_AT_ONCE: Final = 16
 
@@ -63,11 +65,7 @@ class TableRows:
 
         Keys must be unique; missing rows are left out.
         """
-        keys = [row_key(*key) for key in wanted]
-        pages = [keys[start : start + BATCH_KEYS] for start in range(0, len(keys), BATCH_KEYS)]
-        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
-            items = [item for page in pool.map(self._get_page, pages) for item in page]
-        by_key = {(item["PK"]["S"], item["SK"]["S"]): item for item in items if BODY in item}
+        by_key = {key: item for key, item in self.find_items(wanted).items() if BODY in item}
         return [_read(by_key[key], kind) for key in wanted if key in by_key]
 
     def all[Row: Contract](
@@ -109,11 +107,11 @@ class TableRows:
 
     def put(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> None:
         """Write a row and replace an existing one."""
-        self.write(partition, sort, row, _expiring(expires_at))
+        self.write(partition, sort, row, expiring(expires_at))
 
     def add(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
         """Write a row unless there is one; return whether it was written."""
-        return self.write(partition, sort, row, _expiring(expires_at), ConditionExpression=ABSENT)
+        return self.write(partition, sort, row, expiring(expires_at), ConditionExpression=ABSENT)
 
     def block(self, wanted: Sequence[tuple[str, str]]) -> None:
         """Write an item without a row under each of these keys that is free.
@@ -136,7 +134,7 @@ class TableRows:
             "ExpressionAttributeNames": {"#body": BODY},
             "ExpressionAttributeValues": {":body": {"S": row.model_dump_json()}},
         }
-        return self.write(partition, sort, row, _expiring(expires_at), **condition)
+        return self.write(partition, sort, row, expiring(expires_at), **condition)
 
     def write(
         self,
@@ -187,13 +185,13 @@ class TableRows:
             changed = change(row)
             expires_at = None if item is None or EXPIRES not in item else float(item[EXPIRES]["N"])
             expires_at = expires_at if until is None else until(changed)
-            if changed == row or self.write(partition, sort, changed, _expiring(expires_at), **_unchanged(item)):
+            if changed == row or self.write(partition, sort, changed, expiring(expires_at), **unchanged(item)):
                 return changed
         raise TransientError(f"{_name(partition, sort)} was changed by other processes {CHANGES} times")
 
     def delete(self, partition: str, sort: str, *, known: Contract | None = None) -> None:
         """Delete a row if it exists; with `known`, only if it still is that row."""
-        condition = {} if known is None else _unchanged(row_item(partition, sort, known))
+        condition = {} if known is None else unchanged(row_item(partition, sort, known))
         key = row_key(partition, sort)
         _write_if_condition(
             _name(partition, sort), self._client.delete_item, TableName=self._table, Key=key, **condition
@@ -206,6 +204,15 @@ class TableRows:
         with translated(_name(partition, sort)):
             reply = self._client.get_item(TableName=self._table, Key=row_key(partition, sort), ConsistentRead=True)
         return reply.get("Item")
+
+    def find_items(self, wanted: Sequence[tuple[str, str]]) -> dict[tuple[str, str], Any]:
+        """Return the items with these unique keys, by key. Missing ones are left out."""
+        keys = [row_key(*key) for key in wanted]
+        pages = [keys[start : start + BATCH_KEYS] for start in range(0, len(keys), BATCH_KEYS)]
+        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
+            return {
+                (item["PK"]["S"], item["SK"]["S"]): item for page in pool.map(self._get_page, pages) for item in page
+            }
 
     def items(
         self,
@@ -228,6 +235,12 @@ class TableRows:
         """Write an item; return whether the `condition` was met."""
         name = _name(item["PK"]["S"], item["SK"]["S"])
         return _write_if_condition(name, self._client.put_item, TableName=self._table, Item=item, **condition)
+
+    def put_items(self, items: Sequence[Mapping[str, Any]]) -> None:
+        """Write items with unique keys in batches, and replace existing ones."""
+        pages = [items[start : start + BATCH_ITEMS] for start in range(0, len(items), BATCH_ITEMS)]
+        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
+            list(pool.map(self._put_page, pages))
 
     def update_item(self, partition: str, sort: str, **request: Any) -> bool:
         """Change an item in place, and return whether the condition in `request` was met.
@@ -274,6 +287,18 @@ class TableRows:
                 return items
         raise TransientError(f"DynamoDB left {len(wanted)} state table rows over in {BATCH_TRIES} tries")
 
+    def _put_page(self, items: Sequence[Mapping[str, Any]]) -> None:
+        """Send one BatchWriteItem, and repeat it for the items that DynamoDB has left unprocessed when throttling."""
+        left: Any = {self._table: [{"PutRequest": {"Item": item}} for item in items]}
+        for attempt in range(BATCH_TRIES):
+            if attempt:
+                self._sleep(BATCH_WAIT_SECONDS * 2**attempt)
+            with translated(f"{len(items)} state table rows"):
+                left = self._client.batch_write_item(RequestItems=left).get("UnprocessedItems")
+            if not left:
+                return
+        raise TransientError(f"DynamoDB left {len(left[self._table])} state table rows over in {BATCH_TRIES} tries")
+
 
 def row_key(partition: str, sort: str) -> dict[str, Any]:
     """Return a row's key in DynamoDB's format."""
@@ -306,12 +331,12 @@ def _write_if_condition(name: str, call: Callable[..., Any], **request: Any) -> 
     return True
 
 
-def _expiring(at: float | None) -> dict[str, Any]:
+def expiring(at: float | None) -> dict[str, Any]:
     """Return the attribute that makes an item expire at a time in seconds since 1970, or none for None."""
     return {} if at is None else {EXPIRES: {"N": str(int(at))}}
 
 
-def _unchanged(item: Any) -> dict[str, Any]:
+def unchanged(item: Any) -> dict[str, Any]:
     """Return the condition that a row's JSON is still that of `item`, or for None, that there is still no item."""
     if item is None:
         return {"ConditionExpression": ABSENT}

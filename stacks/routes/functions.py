@@ -125,6 +125,7 @@ class RouteFunctions:
             lambdas=self.lambdas,
             is_traced=spec.is_traced,
             reads_quota=spec.reads_quota,
+            waits_for_migration=True,
         )
         if spec.wakes_sites:
             grant_wake_sites(function, function.role)

@@ -28,7 +28,6 @@ from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, endpoint_of_environment, 
 if TYPE_CHECKING:
     from edgetrain.cli.deploying.plan import Plan
     from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.releases.upgrades import PlannedUpgrade
 
 
 def deploy(
@@ -86,7 +85,7 @@ def deploy(
     from edgetrain.cli.deploying.typed_command import TypedCommand
     from edgetrain.sdk.cloud.deployed_settings import read_settings
     from edgetrain.sdk.cloud.outputs import read_stacks
-    from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
+    from edgetrain.sdk.releases.upgrades import plan_upgrade
     from edgetrain.sdk.users.accounts import check_name
     from edgetrain.server.setup.invitation import check_address
 
@@ -136,12 +135,8 @@ def deploy(
                 steps.synthesise(variables)
                 if needs_bootstrap:
                     steps.bootstrap()
-                if upgrade is not None:
-                    # Stored in the state table, so that the doctor can still name the upgrade's steps afterwards.
-                    upgrade.record()
                 steps.deploy()
                 steps.set_up(setup_options)
-                finish_upgrade(connection)
                 steps.check_result()
         except KeyboardInterrupt as error:
             raise Interrupted(
@@ -228,7 +223,7 @@ def _connect(cloud: CloudName, data_dir: Path | None) -> "Connection":
     return connection
 
 
-def _confirm(connection: "Connection", plan: "Plan", upgrade: "PlannedUpgrade | None", *, yes: bool) -> None:
+def _confirm(connection: "Connection", plan: "Plan", upgrade: str | None, *, yes: bool) -> None:
     """Show the plan, and ask. Raise `UsageError` if the answer is no, or if there is no terminal to ask in."""
     place = connection.account_and_region()
     price = plan.describe_idle_price()
@@ -242,7 +237,7 @@ def _confirm(connection: "Connection", plan: "Plan", upgrade: "PlannedUpgrade | 
         "Idle price": price,
     }
     if upgrade is not None:
-        lines["Upgrade"] = upgrade.description
+        lines["Upgrade"] = upgrade
     for title, text in lines.items():
         console.result(f"{title + ':':<15}{text}")
     if yes:

@@ -11,7 +11,6 @@ Edgetrain. Most imports are inside the functions, so that the command line start
 
 from collections.abc import Iterator
 from enum import StrEnum
-from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -92,7 +91,7 @@ def doctor(
 ) -> None:
     """Check whether this machine or an AWS account meets Edgetrain's requirements, and suggest fixes.
 
-    Names the release that wrote a deployment, and the steps of its upgrade, which `--verbose` prints.
+    Names the release that wrote a deployment, and whether its data are migrated. `--verbose` prints what is left.
     Exits with code 1 if a check fails; warnings do not count. Changes nothing,
     except that `--deployed` creates a machine user, a device, an image and a run, and deletes them again.
     Its output contains no account number and no secret.
@@ -213,14 +212,12 @@ def _finish(document: "DoctorDocument", as_json: bool) -> None:
     """End the command, with exit code 1 if a check has failed.
 
     With `--json`, this prints the document. Otherwise the findings were printed already, and `--verbose` adds the steps
-    with which to upgrade from the deployed release.
+    that are left of the migration.
     """
     if as_json:
         console.emit(document)
     elif document.release is not None and console.IS_VERBOSE.get():
-        for release, steps in groupby(document.release.steps, lambda step: step.release):
-            console.result(f"\nFrom {release}")
-            for step in steps:
-                console.result(f"- {step.topic}: {step.text}")
+        for step in document.release.steps:
+            console.result(f"- {step.topic}: {step.text}")
     if not document.healthy:
         raise typer.Exit(FAILED)

@@ -27,6 +27,7 @@ _DEVICE_MODULES: Final = ("__init__", "api", "disk", "enrolling", "home", "http"
 FUNCTIONS: Final = (
     *_CORE,
     *_packages("storage", "tasks/*.py", "datasets", "server", "deployment/handlers"),
+    *_packages("migrations/*.py", "migrations/deployment"),
     *_packages("clients/*.py", "clients/shared", "clients/site"),
     *_packages(*(f"clients/device/{module}.py" for module in _DEVICE_MODULES)),
 )

@@ -10,6 +10,7 @@ its findings, such as a wildcard in a resource, is accepted.
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, cast
 
@@ -20,7 +21,9 @@ from aws_cdk import aws_logs as logs
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.common.grants import Access
+from edgetrain.common import row_keys
+from edgetrain.common.grants import Access, Rows
+from edgetrain.contracts.migration import DeploymentPart
 from edgetrain.deployment.constructs.access import (
     FUNCTION_TRACES,
     NO_RESOURCE_REASON,
@@ -44,6 +47,15 @@ RUNTIME_REASON: Final = (
     "python3.14 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
     "to the embedded cloud and never to AWS"
 )
+READS_MIGRATION: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_MIGRATION,))
+#: The key of the context in which a stack without the rounds names its `DeploymentPart`.
+PART: Final = "edgetrain:part"
+
+
+def read_part(scope: Construct) -> DeploymentPart:
+    """Return the part of the deployment to which a construct belongs."""
+    part: DeploymentPart = scope.node.try_get_context(PART) or "rounds"
+    return part
 
 
 def to_folder_name(name: str) -> str:
@@ -99,6 +111,7 @@ class LeastPrivilegeFunction(Construct):
         disk_mb: int | None = None,
         is_traced: bool = True,
         reads_quota: bool = False,
+        waits_for_migration: bool = False,
     ) -> None:
         """Create the function, its role and its log group.
 
@@ -123,6 +136,7 @@ class LeastPrivilegeFunction(Construct):
                 a trace costs more than such a call.
             reads_quota: Whether it reads the account's quota of concurrent executions.
                 In a VPC it never does: Lambda may be out of reach.
+            waits_for_migration: Whether its handler asks for the progress of the migration, if it may use the table.
 
         Raises:
             UsageError: the folder of its handler is missing, or exists twice.
@@ -142,6 +156,9 @@ class LeastPrivilegeFunction(Construct):
             grants = [*grants, allow_without_resource("lambda:GetAccountSettings")]
             # `round_stores` (`state_entry.py`) lets a step ask for the quota only if this variable exists.
             environment = {**environment, "READS_QUOTA": "yes"}
+        if waits_for_migration and access and storage and access.state_table:
+            access = replace(access, state_table=(*access.state_table, READS_MIGRATION))
+            environment = {**environment, "MIGRATION": f"{storage.state_table.table_name}/{read_part(self)}"}
         self.role = self._create_role(
             log_group,
             [*(build_statements(access, storage) if access and storage else ()), *grants],

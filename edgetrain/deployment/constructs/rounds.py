@@ -20,6 +20,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain import __version__, keys, limits
@@ -83,15 +84,17 @@ from edgetrain.deployment.constructs.client_role import RUN as RUN_OF_SESSION
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
 from edgetrain.deployment.constructs.masked_rounds import MaskedRounds
+from edgetrain.deployment.constructs.migration import Migration
 from edgetrain.deployment.constructs.network import Network
 from edgetrain.deployment.constructs.noise_role import NoiseRole
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.training_workflow import StateFunctions, TrainingWorkflow
 from edgetrain.deployment.constructs.update_expiry import UpdateExpiry
-from edgetrain.deployment.naming import RELEASE_OUTPUT
+from edgetrain.deployment.naming import FORMAT_OUTPUTS, RELEASE_OUTPUT
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.server.api.routes.base import RECORDS_CHANGES
 
 #: Lambda's CPU share is proportional to the memory. This much gives one whole vCPU.
@@ -147,10 +150,8 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             state_table=(
                 RUN_ROWS,
-                # It numbers the run in the index of runs. The first time, it also adds the runs from before that index
-                # existed, for which it queries all runs.
+                # It numbers the run in the index of runs.
                 Rows(actions=("GetItem", "PutItem", "Query"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
-                Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
                 Rows(actions=("GetItem",), partitions=(BUDGETS, row_keys.DYNAMO_ROLLOUTS)),
                 READS_SITES,
                 *READS_TASK_DEVICES,
@@ -393,6 +394,7 @@ class Rounds(Construct):
         network: Network | None = None,
         memory: FunctionMemory = DEFAULT_MEMORY,
         keep_updates_days: int | None = None,
+        publisher: kms.IKey | None = None,
     ) -> None:
         """Create the resources.
 
@@ -408,6 +410,7 @@ class Rounds(Construct):
             memory: The memory of the function that trains clients, and of `STATES_HOLDING_MODELS`.
             keep_updates_days: Delete the updates that clients have sent without noise after this many days. None keeps
                 them.
+            publisher: The key that signs versions for devices, if the deployment has one.
         """
         super().__init__(scope, construct_id)
         # "runtime" is the optional layer for the functions that run models. The constructs below whose objects are not
@@ -444,6 +447,17 @@ class Rounds(Construct):
         functions = StateFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
         workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
         self.state_machine = workflow.state_machine
+        self.migration = Migration(
+            self,
+            "Migration",
+            storage=storage,
+            publisher=publisher,
+            target=target,
+            layers=layers,
+            lambdas=lambdas,
+            network=network,
+        )
+        self.migration.run_after(self, self.functions.values(), self.state_machine, self.migration.policy)
         self.noise_role = noise.role
         self._architecture = target.architecture
         self._keeper = mask_keeper
@@ -459,5 +473,6 @@ class Rounds(Construct):
             "ClientMemorySize": str(self._memory.client_mb),
             "ServerMemorySize": str(self._memory.server_mb),
             RELEASE_OUTPUT: __version__,
+            FORMAT_OUTPUTS["rounds"]: str(FORMAT),
             **({} if self._keeper is None else {"MaskKeeper": self._keeper}),
         }

@@ -107,6 +107,7 @@ def create_state_functions(
             lambdas=lambdas,
             network=network,
             reads_quota=spec.reads_quota,
+            waits_for_migration=True,
         )
         for state, spec in states.items()
     }

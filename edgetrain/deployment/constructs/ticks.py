@@ -69,6 +69,7 @@ def create_tick(
         lambdas=lambdas,
         # A tick mostly finds nothing to do, and a trace in X-Ray would cost more than such a call.
         is_traced=False,
+        waits_for_migration=True,
     )
     # Lambda and EventBridge each have their own queue and retries, so both are limited.
     tick.function.configure_async_invoke(retry_attempts=0, max_event_age=INTERVAL)

@@ -27,6 +27,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import Contract
 from edgetrain.deployment.handlers.lambda_runtime import PROMPT, Handler, Telemetry, client
+from edgetrain.deployment.handlers.migration_gate import make_gate
 from edgetrain.errors import PictureInvalid, RequestRefused, ServiceBusy, TokenRefused, TransientError
 from edgetrain.server.api.http import CHANGES_TABLE, NO_STORE, OF_SITES, Request, Response
 from edgetrain.server.api.messages import ErrorReply, Problem
@@ -51,10 +52,13 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
         route = _recorded(route, table, lambda: logger.exception("the result of a change was not recorded"))
         # This comes around the recorder, so that a repeat is not recorded again.
         route = _guard_repeats(route, table, lambda: logger.exception("the answer to a change was not stored"))
+    explain_refusal = make_gate()
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:
         code = None
         try:
+            if (reason := explain_refusal()) is not None:
+                raise ServiceBusy(reason, code="storage_unavailable", retry_after=10)
             response = route(request_of(event))
         except RequestRefused as error:
             code = error.code

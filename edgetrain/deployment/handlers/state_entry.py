@@ -14,6 +14,7 @@ a store grants nothing: the function's IAM role decides which of the stores a st
 """
 
 import os
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
@@ -37,7 +38,8 @@ from edgetrain.deployment.handlers.lambda_runtime import (
     endpoint_names,
     named,
 )
-from edgetrain.errors import KeyUnusable
+from edgetrain.deployment.handlers.migration_gate import make_gate
+from edgetrain.errors import KeyUnusable, TransientError
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import Promotions
@@ -68,6 +70,8 @@ KEY_REMEDY: Final = (
     "For the construct's data_bucket, name a key of another account with "
     "Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
 )
+#: A step waits this long for a migration, so that a run outlasts a short one with its few retries.
+MIGRATION_WAIT_SECONDS: Final = 40
 #: Steps record their CloudWatch metrics here, and `serve_state` publishes them. One object is enough, because a
 #: function's process runs only one state.
 MEASURES = Measures()
@@ -214,8 +218,14 @@ def serve_state[Request: Contract](
     The handler logs the reply, and publishes the step's metrics even after an error.
     """
     telemetry = Telemetry(MEASURES)
+    explain_refusal = make_gate()
 
     def answer(event: dict[str, Any]) -> dict[str, Any]:
+        deadline = time.monotonic() + MIGRATION_WAIT_SECONDS
+        while (reason := explain_refusal()) is not None:
+            if time.monotonic() > deadline:
+                raise TransientError(reason)
+            time.sleep(1)
         try:
             reply = step(request.model_validate(event))
         except ClientError as error:

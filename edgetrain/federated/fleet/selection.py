@@ -14,7 +14,7 @@ from edgetrain import limits
 from edgetrain.contracts import Rollout, RolloutOrder
 from edgetrain.contracts.devices import Selection
 
-#: A place has one of `PARTS` coarse values, by which earlier releases selected, and then one of `FINE_PARTS`.
+#: A place has one of `PARTS` coarse values, and then one of `FINE_PARTS`.
 PARTS: Final = 10_000
 FINE_PARTS: Final = 2**24
 PLACES: Final = PARTS * FINE_PARTS
@@ -48,8 +48,8 @@ def compute_place(order: RolloutOrder, device: str) -> int:
 
 
 def get_selection(rollout: Rollout) -> Selection:
-    """Return a roll-out's selection. One to all devices, or of an earlier release, has only its percentage."""
-    return rollout.selection or Selection(below=PLACES * rollout.percent // 100)
+    """Return a roll-out's selection. One to all devices stores none."""
+    return rollout.selection or Selection(below=PLACES)
 
 
 def make_selector(rollout: Rollout) -> Callable[[str], bool]:

@@ -91,9 +91,6 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
         return f"{subject} is partial ({share}).{waiting}" if waiting else None
     if stages.is_complete:
         return f"{subject} has passed its last stage ({share}).{waiting}"
-    # Earlier releases raised a stage's percentage if none of its own devices gave evidence.
-    if rollout.percent != (planned := stages.plan.percents[stages.index]):
-        share = f"{planned} % widened to {share}"
     # `waits_for` says what the stage still lacks before it can be judged.
     if stages.waits_for:
         return f"{subject} waits{place} ({share}): {stages.waits_for}."

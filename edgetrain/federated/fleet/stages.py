@@ -73,8 +73,7 @@ def advance_rollout(rollout: Rollout, stages: Stages, evidence: Evidence, now: d
     if outcome == "pass":
         if (following := stages.index + 1) == len(stages.plan.percents):
             return change(rollout, is_complete=True)
-        # An earlier release may have widened the stage beyond the next one's percentage.
-        percent = max(rollout.percent, stages.plan.percents[following])
+        percent = stages.plan.percents[following]
         return _begin_stage(set_percent(rollout, percent, evidence.candidates, now), stages, following, now)
     if outcome == "wait":
         if (helped := _add_witness(rollout, stages, evidence)) is not None:

@@ -26,7 +26,6 @@ from edgetrain.contracts.drift import (
     RELATIVE_STEP_OF,
     UNKNOWN,
     Counts,
-    Reference,
 )
 from edgetrain.federated.fleet.histograms import compute_span
 
@@ -81,15 +80,6 @@ def compute_ranges(counts: Counts) -> dict[str, tuple[float, float]]:
         elif histogram.categories.keys() <= {*FLAGS, UNKNOWN, RARE}:
             ranges[histogram.name] = (0.0, 1.0)
     return ranges
-
-
-def renew_ranges(reference: Reference) -> Reference:
-    """Return a reference with the ranges of its histograms.
-
-    Earlier releases stored each column's smallest and largest value as its range. These are values of single examples,
-    so stored references are rewritten with this function.
-    """
-    return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
 
 def build_fence(

@@ -64,23 +64,16 @@ def deploy_embedded(
     from edgetrain.deployment import embedded
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.deployed_settings import add_protective_settings
-    from edgetrain.sdk.fleet.upgrading import upgrade_versions
     from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
 
     connection = Connection.embedded(endpoint)
     if (upgrade := plan_upgrade(connection)) is not None:
-        progress(f"Upgrading {upgrade.description}.")
-        # An earlier release is deployed. This stores the upgrade, so that `edgetrain doctor` can name its steps.
-        upgrade.record()
+        progress(f"Upgrading {upgrade}.")
     application = application_dir()
     context = add_protective_settings(connection, context or {}, progress)
     assembly = embedded.assembly(application / ASSEMBLIES, progress, application, context=context)
     stacks = embedded.deploy(endpoint, assembly, progress, only)
-    # Bring the model versions of earlier releases up to date. The upgrade is finished only by a deployment of all
-    # stacks.
-    upgrade_versions(connection, progress)
-    if only is None:
-        finish_upgrade(connection)
+    finish_upgrade(connection, progress)
     return stacks
 
 

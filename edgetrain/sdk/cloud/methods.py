@@ -116,7 +116,7 @@ class CloudMethods:
         """Use the deployment as its people and devices do, and return whether it is `healthy`.
 
         The result has the `findings` of all checks, which contain no account number and no secret. Its `release` names
-        the release of Edgetrain that wrote the deployment, and the `steps` of its upgrade.
+        the release of Edgetrain that wrote the deployment, and the `steps` that are left of its migration.
 
         The checks create a machine user, a device, an image and a run, and delete them again.
 

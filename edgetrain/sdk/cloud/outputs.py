@@ -17,14 +17,24 @@ from botocore.exceptions import ClientError, EndpointConnectionError
 
 from edgetrain.common.architectures import Architecture
 from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.deployment.naming import OUTPUT_PREFIX, SETTING_OUTPUT, SHARED_ENDPOINT, prefix_of
+from edgetrain.deployment.naming import (
+    FORMAT_OUTPUTS,
+    OUTPUT_PREFIX,
+    RELEASE_OUTPUT,
+    SETTING_OUTPUT,
+    SHARED_ENDPOINT,
+    prefix_of,
+)
 from edgetrain.errors import CloudNotRunning, NotDeployed
+from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
+from edgetrain.migrations.steps import Progress, find_due
 from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudformation import CloudFormationClient
     from mypy_boto3_cloudformation.type_defs import StackTypeDef
 
+    from edgetrain.contracts.migration import DeploymentPart
     from edgetrain.sdk.cloud.connection import Connection
 
 #: The application's stacks (stacks/application.py) in the order of deployment, without a prefix.
@@ -80,14 +90,12 @@ class Outputs:
     web_url: str | None = None
     web_bucket: str | None = None
     distribution_id: str | None = None
-    #: The processor architecture of the Lambda functions. Deployments of earlier releases lack this output, and get the
-    #: default.
+    #: The processor architecture of the Lambda functions.
     architecture: Architecture = "x86_64"
     endpoints: Mapping[str, str] = field(default_factory=dict)
-    #: Serves the tasks that are not in `endpoints`. Deployments of earlier versions do not have it.
+    #: Serves the tasks that are not in `endpoints`. A deployment without endpoints has none.
     shared_endpoint: str | None = None
-    #: The memory of the Lambda functions for clients and for the server. It is None for deployments of earlier
-    #: releases, which lack these outputs and check no run against it.
+    #: The memory of the Lambda functions for clients and for the server. A simulation has no such limits.
     memory: FunctionMemory | None = None
 
     @classmethod
@@ -98,6 +106,7 @@ class Outputs:
             NotDeployed: a required output is missing.
         """
         require(flat, ALWAYS, "the application is", connection)
+        refuse_newer_format(flat)
         fields: dict[str, Any] = {
             _field(name): flat[name] for name in (*ALWAYS, *OPTIONAL, "Architecture", "SharedEndpoint") if name in flat
         }
@@ -126,6 +135,33 @@ def parse_endpoints(flat: Mapping[str, str]) -> dict[str, str]:
     # The output `<Id>Endpoint` names an endpoint. Its task is the id in lower case, unless `<Id>Task` names another.
     by_id = {name.removesuffix(ENDPOINT): value for name, value in flat.items() if name.endswith(ENDPOINT)}
     return {flat.get(f"{name}Task", name.lower()): value for name, value in by_id.items() if name != SHARED_ENDPOINT}
+
+
+def list_parts(flat: Mapping[str, str]) -> "list[DeploymentPart]":
+    """Return the deployed stacks whose functions use the state table."""
+    marks: dict[DeploymentPart, str] = {"rounds": "StateMachineArn", "api": "ApiUrl", "central": "CentralTrainingArn"}
+    return [part for part, output in marks.items() if output in flat]
+
+
+def refuse_newer_format(flat: Mapping[str, str]) -> None:
+    """Raise `DataInvalid` if the deployment has migrated its data beyond what this release knows."""
+    step = int(flat.get(FORMAT_OUTPUTS["rounds"], 0))
+    find_due(STEPS, Progress(step, release=flat.get(RELEASE_OUTPUT, "")), "this deployment")
+
+
+def require_format(flat: Mapping[str, str]) -> None:
+    """Raise unless the deployment has today's format, as commands that use the rows of devices or schedules need it.
+
+    Raises:
+        DataInvalid: its format is newer.
+        NotDeployed: a stack has not been upgraded, so these rows may be incomplete.
+    """
+    refuse_newer_format(flat)
+    if any(flat.get(FORMAT_OUTPUTS[part]) != str(FORMAT) for part in list_parts(flat)):
+        raise NotDeployed(
+            "the deployment's data are not migrated to the installed release yet",
+            remedy="upgrade all its stacks with `edgetrain up` or, on AWS, `edgetrain deploy`",
+        )
 
 
 def parse_recorded_settings(flat: Mapping[str, str]) -> dict[str, str]:

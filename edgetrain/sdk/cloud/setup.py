@@ -19,9 +19,9 @@ from edgetrain.sdk.cloud.web_site import set_up_site
 from edgetrain.sdk.data.importing import model_in_use
 from edgetrain.sdk.data.sample import build_sample
 from edgetrain.sdk.documents import SetupDocument
-from edgetrain.sdk.fleet.upgrading import upgrade_versions
 from edgetrain.sdk.models.first_detectors import serve_coco, serve_small_detector
 from edgetrain.sdk.models.pretrained import register_first_detector
+from edgetrain.sdk.releases.upgrades import finish_upgrade
 from edgetrain.sdk.users import accounts as users
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
 from edgetrain.server.setup.invitation import OperatorInvitation
@@ -62,8 +62,7 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
             invitation = OperatorInvitation(sign_in.idp, sign_in.pool_id, operator)
         else:
             users.check_person(sign_in, operator)
-    # This brings versions that earlier releases have stored up to date, such as by adding signatures for devices.
-    upgrade_versions(connection, say)
+    finish_upgrade(connection, say)
     # Registering publishes the small detector as a version. `serve_small_detector` below makes it live.
     registered = outputs.has_endpoint(objects.TASK) and register_first_detector(federation, say)
     imported = import_sample(federation, say)

@@ -1,7 +1,7 @@
 """Connect to the store of devices and to the publisher: the KMS key that signs what devices install."""
 
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs, require
+from edgetrain.sdk.cloud.outputs import read_outputs, require, require_format
 from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.storage.rows import TableRows
@@ -12,9 +12,10 @@ def connect_publisher(connection: Connection) -> tuple[Publisher, DeviceStore]:
 
     Raises:
         CloudNotRunning: the endpoint does not respond.
-        NotDeployed: the storage stack is not deployed, or comes from an earlier version.
+        NotDeployed: the storage stack is not deployed, or the data are not migrated.
     """
     flat = read_outputs(connection)
     require(flat, ("PublisherKeyId", "LedgerTable"), "the storage is", connection)
+    require_format(flat)
     devices = DynamoDevices(TableRows(connection.client("dynamodb"), flat["LedgerTable"]))
     return Publisher(connection.client("kms"), flat["PublisherKeyId"]), devices

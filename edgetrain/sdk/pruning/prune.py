@@ -26,12 +26,12 @@ from edgetrain.contracts import RunRow
 from edgetrain.contracts.deletions import DeletionMark
 from edgetrain.errors import UsageError
 from edgetrain.ids import is_id
+from edgetrain.migrations.deployment.stray_files import StrayFile, list_stray_files, remove_stray_files
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.pruning.datasets import mark_dataset
 from edgetrain.sdk.pruning.documents import PrunedItem, PruneDocument
 from edgetrain.sdk.pruning.planning import ListReleased, TaskPlan
 from edgetrain.sdk.pruning.selection import STRAY_FILES, Item, Selection
-from edgetrain.sdk.tasks.stored_sources import StrayFile, list_stray_files, remove_stray_files
 from edgetrain.storage.base import ObjectStore, StoredVersion, write_record
 
 #: The time in which a promotion, a roll-out or a start that has just found no mark completes its write.

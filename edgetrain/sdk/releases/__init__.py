@@ -1,1 +1,1 @@
-"""Find the release of Edgetrain that wrote a deployment, and the steps of docs/upgrading.md that it needs."""
+"""Find the release of Edgetrain that wrote a deployment, and how far its stored data are migrated."""

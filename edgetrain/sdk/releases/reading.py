@@ -1,50 +1,50 @@
 """Read the release of a deployment from a cloud, or from the data directory of a stopped one.
 
-A deployment's *release* is the version of Edgetrain that has deployed it, which may differ from the installed one.
-Later releases record their number in a stack's output (`identify_by_record`). Earlier ones are recognised by texts in
-their CloudFormation templates (`identify_by_templates`).
-
-An `Upgrade` is the state table's row about the last upgrade: from which release, and whether it has finished.
-`DYNAMO_UPGRADE` is that row's key.
+A deployment's *release* is the version of Edgetrain that has deployed it, which may differ from the installed one. A
+stack's output has its number, and the state table has the progress of the migration for each *part* (`MigrationRow`).
 """
 
-import json
+import re
 from collections.abc import Callable, Mapping
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from botocore.exceptions import ClientError
-
 from edgetrain import __version__
-from edgetrain.common.row_keys import DYNAMO_UPGRADE
-from edgetrain.contracts.upgrades import Upgrade
+from edgetrain.common.row_keys import DYNAMO_MIGRATION
+from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.failures import translated_errors
-from edgetrain.deployment.naming import RELEASE_OUTPUT, prefix_of
-from edgetrain.sdk.documents import DeployedRelease
-from edgetrain.sdk.releases.evidence import identify_by_record, identify_by_templates
-from edgetrain.sdk.releases.steps import parse_release
-from edgetrain.storage.failures import code_of
+from edgetrain.deployment.naming import RELEASE_OUTPUT
+from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS, UNNUMBERED_RELEASES
+from edgetrain.sdk.cloud.outputs import list_parts, stack_names
+from edgetrain.sdk.documents import DeployedRelease, UpgradeStep
 from edgetrain.storage.rows import BODY, TableRows
 from localcloud.durable.stopped import find_saved_item, read_saved_stacks
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
-#: The stacks that every deployment of the application has.
-REQUIRED_STACKS: Final = ("EdgetrainStorage", "EdgetrainFederated")
+#: The topics of an `UpgradeStep`: one that the migration has yet to take, and one that it has left to a person.
+DUE: Final = "Migration"
+LEFT: Final = "By hand"
+
+
+def parse_release(release: str) -> tuple[int, ...]:
+    """Return the numbers by which releases are ordered: (0, 10, 1) for `0.10.1`."""
+    return tuple(int(number) for number in re.findall(r"\d+", release)[:3])
+
+
+def is_newer(release: DeployedRelease) -> bool:
+    """Return whether a later release than the installed one wrote the deployment."""
+    return release.oldest is not None and parse_release(release.oldest) > parse_release(release.installed)
 
 
 def read_release(connection: "Connection", outputs: Mapping[str, str]) -> DeployedRelease | None:
-    """Return the release of the deployment with these outputs, or None if nothing is deployed.
+    """Return the release of the deployment with these outputs of its stacks, or None if nothing is deployed."""
 
-    `outputs` are those of its CloudFormation stacks, by name.
-    """
+    def find_row(table: str, part: str) -> MigrationRow | None:
+        return TableRows(connection.client("dynamodb"), table).get(DYNAMO_MIGRATION, part, MigrationRow)
 
-    def find_upgrade(table: str) -> Upgrade | None:
-        return TableRows(connection.client("dynamodb"), table).get(*DYNAMO_UPGRADE, Upgrade)
-
-    return _identify(outputs, partial(_fetch_templates, connection), find_upgrade)
+    return _identify(outputs, find_row)
 
 
 def read_stopped_release(data_dir: Path) -> DeployedRelease | None:
@@ -53,25 +53,21 @@ def read_stopped_release(data_dir: Path) -> DeployedRelease | None:
     The directory is that of an embedded cloud, whose saved stacks and rows are read without starting it.
     """
 
-    def find_upgrade(table: str) -> Upgrade | None:
-        item = find_saved_item(data_dir, table, *DYNAMO_UPGRADE)
+    def find_row(table: str, part: str) -> MigrationRow | None:
+        item = find_saved_item(data_dir, table, DYNAMO_MIGRATION, part)
         # The item has DynamoDB's format, with the row's JSON as the string attribute `BODY`.
-        return None if item is None else Upgrade.model_validate_json(item[BODY]["S"])
+        return None if item is None else MigrationRow.model_validate_json(item[BODY]["S"])
 
     # This turns an error of `localcloud` into Edgetrain's error of the same name.
     with translated_errors():
-        stacks = [stack for name, stack in read_saved_stacks(data_dir).items() if name in _list_required_stacks()]
-        outputs = {name: value for stack in stacks for name, value in stack.outputs.items()}
-        return _identify(outputs, lambda: "".join(stack.template for stack in stacks), find_upgrade)
+        stacks = [stack for name, stack in read_saved_stacks(data_dir).items() if name in stack_names()]
+        return _identify({name: value for stack in stacks for name, value in stack.outputs.items()}, find_row)
 
 
 def _identify(
-    outputs: Mapping[str, str], read_templates: Callable[[], str], find_upgrade: Callable[[str], Upgrade | None]
+    outputs: Mapping[str, str], find_row: Callable[[str, str], MigrationRow | None]
 ) -> DeployedRelease | None:
-    """Return the release that the stacks' outputs show. The two functions are called only if they are needed.
-
-    `read_templates` returns the templates as one text, and `find_upgrade` takes the name of the state table.
-    """
+    """Return the release that the stacks' outputs show. `find_row` takes the name of the state table and a part."""
     # `LedgerTable` is an output of the stack for storage, and `StateMachineArn` one of the stack for rounds. With only
     # the first, something is deployed, but its release is unknown.
     if "LedgerTable" not in outputs:
@@ -79,27 +75,19 @@ def _identify(
     if "StateMachineArn" not in outputs:
         return DeployedRelease(installed=__version__)
     recorded = outputs.get(RELEASE_OUTPUT)
-    if recorded is None:
-        return identify_by_templates(read_templates())
-    # A newer release may write its `Upgrade` in a format that this one cannot parse, so that row is not read.
-    if parse_release(recorded) > parse_release(__version__):
-        return identify_by_record(recorded, None)
-    return identify_by_record(recorded, find_upgrade(outputs["LedgerTable"]))
-
-
-def _list_required_stacks() -> list[str]:
-    """Return the names of `REQUIRED_STACKS` with the prefix for stacks that the environment sets, if any."""
-    return [prefix_of() + name for name in REQUIRED_STACKS]
-
-
-def _fetch_templates(connection: "Connection") -> str:
-    """Return the templates for storage and rounds as one text, which is empty if the credentials may not read them."""
-    client = connection.client("cloudformation")
-    # `connection.stack` is a user's own stack, which is deployed in place of the application.
-    names = _list_required_stacks() if connection.stack is None else [connection.stack]
-    try:
-        return json.dumps([client.get_template(StackName=name)["TemplateBody"] for name in names])
-    except ClientError as error:
-        if not code_of(error).startswith("AccessDenied"):
-            raise
-        return ""
+    oldest, newest = UNNUMBERED_RELEASES if recorded is None else (recorded, recorded)
+    found = [find_row(outputs["LedgerTable"], part) for part in list_parts(outputs)]
+    rows = [row or MigrationRow(release=oldest) for row in found]
+    reached = min(row.step for row in rows)
+    steps = [UpgradeStep(release=oldest, topic=DUE, text=step.summary) for step in STEPS if step.number > reached]
+    warnings = dict.fromkeys(warning for row in rows for warning in row.warnings)
+    return DeployedRelease(
+        installed=__version__,
+        oldest=oldest,
+        newest=newest,
+        is_recorded=recorded is not None,
+        upgraded_from=rows[0].upgraded_from,
+        is_upgrade_unfinished=recorded == __version__
+        and (reached < FORMAT or not all(row.is_finished for row in rows)),
+        steps=(*steps, *(UpgradeStep(release=oldest, topic=LEFT, text=warning) for warning in warnings)),
+    )

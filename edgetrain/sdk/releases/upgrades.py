@@ -1,51 +1,28 @@
-"""Check and record an upgrade, around the deployment of a new release.
+"""What `edgetrain deploy`, `up` and `setup` do around a deployment, which migrates the stored data by itself."""
 
-Before deploying, `plan_upgrade` refuses a downgrade. The earlier release is recorded then, because the templates that
-show it are about to be replaced. Afterwards, `finish_upgrade` records that the upgrade has ended.
-
-`edgetrain deploy` and `edgetrain up` (`sdk/cloud/clouds.py`) call both. A *release* is a version of Edgetrain itself,
-and `__version__` is the installed one. A deployment names its release in the stacks' output `RELEASE_OUTPUT`. Without
-that output, `read_release` infers a range of releases from the templates, and `oldest` is the first of that range. The
-state table has one row, at the key `DYNAMO_UPGRADE`, for the last upgrade.
-"""
-
-from dataclasses import dataclass
+from collections.abc import Callable
+from uuid import uuid4
 
 from edgetrain import __version__
-from edgetrain.common.row_keys import DYNAMO_PRIVACY, DYNAMO_UPGRADE
-from edgetrain.contracts import PrivacyBudget
-from edgetrain.contracts.upgrades import Upgrade
+from edgetrain.common.row_keys import DYNAMO_MIGRATION
+from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.backups import find_data_dir, require_backup
-from edgetrain.deployment.naming import RELEASE_OUTPUT
+from edgetrain.deployment.naming import FORMAT_OUTPUTS, RELEASE_OUTPUT
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment import running
+from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
+from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.doctor.release import describe_release, describe_steps
-from edgetrain.sdk.releases.evidence import is_newer
-from edgetrain.sdk.releases.reading import read_release
-from edgetrain.server.state.fleet.device_names import DeviceNames
-from edgetrain.server.state.fleet.private_rounds import PrivateRounds
+from edgetrain.sdk.cloud.outputs import list_parts, read_outputs, read_stacks
+from edgetrain.sdk.doctor.release import PAGE, describe_release
+from edgetrain.sdk.releases.reading import is_newer, read_release
+from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
 
 
-@dataclass(frozen=True)
-class PlannedUpgrade:
-    """An upgrade that has not begun. The caller calls `record` before it deploys.
-
-    `rows` is the state table. The `description` names both releases, and the steps that the upgrade needs.
-    """
-
-    rows: TableRows
-    upgrade: Upgrade
-    description: str
-
-    def record(self) -> None:
-        """Store the upgrade in the state table, so that `edgetrain doctor` can list its steps afterwards."""
-        self.rows.put(*DYNAMO_UPGRADE, self.upgrade)
-
-
-def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
-    """Return the upgrade that deploying would be, or None if no earlier release is deployed.
+def plan_upgrade(connection: Connection) -> str | None:
+    """Describe the upgrade that deploying would be. Return None if nothing or the installed release is deployed.
 
     Raises:
         UsageError: the deployed release is later than the installed one, or runs in an embedded cloud without a backup.
@@ -63,27 +40,28 @@ def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
         )
     if (data_dir := find_data_dir(connection.endpoint)) is not None:
         require_backup(data_dir)
-    return PlannedUpgrade(
-        TableRows(connection.client("dynamodb"), outputs["LedgerTable"]),
-        Upgrade(before=release.oldest, after=__version__),
-        f"from {describe_release(release)} to {__version__}; {describe_steps(release)}",
-    )
+    return f"from {describe_release(release)} to {__version__}; see {PAGE}"
 
 
-def finish_upgrade(connection: Connection) -> None:
-    """Record that all stacks and versions have been upgraded, if an upgrade to the installed release had begun.
+def finish_upgrade(connection: Connection, say: Callable[[str], None]) -> None:
+    """Run the steps from this machine if a deployed stack waits for them, and `say` what they have had to leave.
 
-    The indexes of devices are completed first, so that no later request has to read all devices.
+    That is needed only if the table has lost its progress, as in a restore, of which CloudFormation knows nothing.
     """
-    outputs = read_outputs(connection)
-    if outputs.get(RELEASE_OUTPUT) != __version__:
+    stacks, outputs = read_stacks(connection)
+    parts = [part for part in list_parts(outputs) if outputs.get(FORMAT_OUTPUTS[part]) == str(FORMAT)]
+    if not parts or any(status.endswith("_IN_PROGRESS") for status in stacks.values()):
         return
     rows = TableRows(connection.client("dynamodb"), outputs["LedgerTable"])
-    # Earlier releases did not write these indexes: that of devices by name and by fleet, and, for each task with a
-    # privacy budget, that of the private rounds in which its devices have taken part.
-    DeviceNames(rows).complete()
-    for budget in rows.all(DYNAMO_PRIVACY, PrivacyBudget):
-        PrivateRounds(rows).complete(budget)
-    upgrade = rows.get(*DYNAMO_UPGRADE, Upgrade)
-    if upgrade is not None and not upgrade.is_finished:
-        rows.put(*DYNAMO_UPGRADE, upgrade.model_copy(update={"is_finished": True}))
+    for part in parts:
+        row = rows.get(DYNAMO_MIGRATION, part, MigrationRow)
+        if row is None or not row.is_finished or row.step != FORMAT:
+            s3 = connection.client("s3")
+            data, runs, models = (S3ObjectStore(s3, outputs[f"{name}Bucket"]) for name in ("Data", "Runs", "Models"))
+            key = outputs.get("PublisherKeyId")
+            publisher = Publisher(connection.client("kms"), key) if key else None
+            request = uuid4().hex
+            running.begin(rows, part, STEPS, request, is_afresh=False)
+            running.advance(Stores(rows, data, runs, models, publisher, say), part, STEPS, request)
+    for warning in dict.fromkeys(one for row in rows.all(DYNAMO_MIGRATION, MigrationRow) for one in row.warnings):
+        say(warning)

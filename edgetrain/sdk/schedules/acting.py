@@ -16,7 +16,7 @@ from typing import Any, Final
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.sdk.cloud.outputs import read_outputs, require_format
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
 from edgetrain.server.state.budget_copies import mark_restore
@@ -39,6 +39,7 @@ MIN_PAUSE_SECONDS: Final = 1
 
 def connect_schedules(session: Session) -> ScheduleStore:
     """Return the deployment's schedules."""
+    require_format(read_outputs(session.connection))
     return ScheduleStore(TableRows(session.connection.client("dynamodb"), session.federation.outputs.ledger_table))
 
 

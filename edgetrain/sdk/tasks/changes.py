@@ -15,11 +15,11 @@ from edgetrain import keys
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
+from edgetrain.migrations.deployment.stray_files import is_built_from
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import model_in_use
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
-from edgetrain.sdk.tasks.stored_sources import is_built_from
 from edgetrain.server.state.current_task import file_of, find_index, find_job_archive, read_index, read_program
 from edgetrain.server.validation.data_and_program import check_belong, import_command
 from edgetrain.storage.base import ObjectStore, read_record

@@ -16,8 +16,8 @@ from edgetrain.common.archives import read_members
 from edgetrain.contracts import DataIndex, FileEntry, PrivacyBudget, ProgramPointer, TaskOrigin
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.budgets import charge_program
+from edgetrain.migrations.deployment.stray_files import is_built_from
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.tasks.stored_sources import is_built_from
 from edgetrain.server.state.budget_copies import change_budget, require_confirmed
 from edgetrain.server.state.privacy_budgets import charged_devices, running_runs
 from edgetrain.server.state.trainer_files import store_files

@@ -7,7 +7,7 @@ from edgetrain.common.reporter import Reporter
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import TaskNotFound
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
+from edgetrain.sdk.cloud.outputs import Outputs, read_outputs, require_format
 from edgetrain.sdk.session import Session
 from edgetrain.server.api.task_state.facts import Abilities, Rights
 from edgetrain.server.api.task_state.messages import Gap, TaskStates
@@ -45,6 +45,7 @@ def connect_state(connection: Connection, reporter: Reporter) -> StateReader:
     """
     flat = read_outputs(connection)
     outputs = Outputs.parse(flat, connection)
+    require_format(flat)
     s3 = connection.client("s3")
     table = (connection.client("dynamodb"), outputs.ledger_table)
     machines = connection.client("stepfunctions")

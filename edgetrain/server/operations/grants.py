@@ -29,14 +29,11 @@ QUEUES: Final = (row_keys.DYNAMO_COUNTS, row_keys.DYNAMO_DUE_JUDGEMENTS)
 #: All rows that WatchFleet needs.
 WATCHING: Final = (
     Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
-    Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_SOURCES)),
+    Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_REPORTS)),
     *READS_TASK_DEVICES,
     # The tasks whose clients ask for work. Their fleets are summarised even without a roll-out.
     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,)),
-    # The devices that report on each task, and how far the reports of earlier releases have been added to these lists.
-    # `DYNAMO_REPORTERS_PROGRESS` is the whole key of a row, so `[0]` is its partition.
-    Rows(actions=("GetItem", "PutItem"), partitions=(patterns.REPORTERS,)),
-    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_REPORTERS_PROGRESS[0],)),
+    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_FLEET_SUMMARIES,)),
     Rows(
         actions=("PutItem",),
         partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS, row_keys.DYNAMO_CHANGES),
@@ -51,7 +48,7 @@ WATCHING: Final = (
 #: periods in which devices should be awake (`APPOINTMENTS`), the operator's list, and the roll-outs.
 SCHEDULING: Final = (
     Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
-    Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
+    Rows(actions=("GetItem", "BatchGetItem", "PutItem"), partitions=(row_keys.dynamo_attempts("*"),)),
     Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
     Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),

@@ -25,7 +25,6 @@ Times in the rows are texts from `format_time`, which sort as the times do.
 
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from itertools import repeat
 from typing import Any, Final
 
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
@@ -46,9 +45,6 @@ from edgetrain.server.state.schedule_attention import update_attention
 
 #: After this time, a tick begins no further schedule. The others wait for the next tick.
 ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
-#: The time in which a tick adds up one task's attempts, if an earlier release of Edgetrain has stored them without
-#: totals.
-TOTALS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 
 def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -> None:
@@ -80,14 +76,6 @@ def _read_schedules(stores: RetrainingStores, task: str | None, failures: Failur
 
 def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> None:
     """Take a schedule's steps until it has to wait."""
-    ended = services.stores.schedules.ended
-    # Budgets need complete totals. If time runs out while earlier attempts are added up, the next tick continues.
-    # This yields True for as long as the allowance lasts.
-    pages = TOTALS_ALLOWANCE.take(repeat(True))
-    while not ended.is_added_up(schedule.task):
-        if not next(pages, False):
-            return
-        ended.add_up_earlier(schedule.task)
     row: TaskSchedule | None = schedule
     # Each step returns the changed row, or None if there is nothing more to do now. A schedule that a restore has
     # paused takes no step, unless it is to be removed.

@@ -61,8 +61,6 @@ def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, n
         if (oldest := _add_waiting_parts(devices, models, failures)) is not None:
             # The metric is the age in seconds of the oldest part that is still waiting.
             measures.add("WatchFleetBacklog", max((now - datetime.fromisoformat(oldest)).total_seconds(), 0))
-    with failures.collect("adding the reports of earlier releases"):
-        devices.task_devices.catch_up()
     with failures.collect("advancing stages"):
         advance_stages(devices, list_rollouts(), models, measures, now)
     for due in JUDGEMENTS_ALLOWANCE.take_shuffled(monitoring.list_due_judgements()):

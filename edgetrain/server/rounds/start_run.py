@@ -89,8 +89,6 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     run_input = check_resumable(record, request.input)
     check_example_epsilon(record, run_input.rounds)
     _put_initial_model(stores, record, initial)
-    # The runs of earlier releases have to be indexed and numbered before this run's row exists.
-    stores.state_table.run_index.add_earlier()
     row = stores.state_table.create_run(first_row(record))
     stores.state_table.run_index.add(row)
     # Further rounds are refused if what they read has been deleted, if early stopping has ended the run, if the run

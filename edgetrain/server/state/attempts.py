@@ -7,7 +7,6 @@ and either may be repeated. So the totals remember the attempts that were charge
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from functools import reduce
 from typing import Final, Self
 
 from pydantic import Field
@@ -23,7 +22,6 @@ MAX_SHOWN_ATTEMPTS: Final = 20
 MAX_REMEMBERED_CHARGES: Final = 20
 #: An attempt may be planned just after the end of the month in which it was due.
 KEPT_MONTHS: Final = 2
-PAGE_ATTEMPTS: Final = 1000
 
 
 class Totals(Contract):
@@ -69,8 +67,8 @@ class TaskTotals(Contract):
     """The state table's row with the totals of all schedules that a task has had."""
 
     schedules: dict[ScheduleName, Totals] = Field(default_factory=dict)
-    #: Earlier releases kept no totals. Their attempts after this sort key are still to be added; None once all are.
-    unread_after: str | None = ""
+    #: Always null. `migrations/deployment/schedules.py` says why it is stored.
+    unread_after: None = None
 
     def get(self, name: ScheduleName) -> Totals:
         """Return the totals of one schedule."""
@@ -90,15 +88,11 @@ class AttemptStore:
 
     def add(self, attempt: Attempt, expires_at: float | None) -> None:
         """Store an attempt and charge it. Repeating this, also after a failure halfway, charges it exactly once."""
-        # The attempts of earlier releases are added first. Otherwise this one could be read among them, and be charged
-        # twice.
-        while self.add_up_earlier(attempt.task):
-            pass
         key = make_key(attempt)
         is_new = self.rows.add(row_keys.dynamo_attempts(attempt.task), key, attempt, expires_at=expires_at)
 
         def charge(stored: TaskTotals | None) -> TaskTotals:
-            totals = stored or TaskTotals(unread_after=None)
+            totals = stored or TaskTotals()
             # An attempt that was stored before may still lack its charge. `Totals.add` skips it if it is among the
             # latest charges, and one that is older than those was charged long ago.
             return totals.add(attempt) if is_new or key > totals.get(attempt.schedule).charged_before else totals
@@ -125,38 +119,7 @@ class AttemptStore:
         return self.rows.get_many(wanted, Attempt)
 
     def read_totals(self, task: str) -> TaskTotals:
-        """Return a task's totals. Until `add_up_earlier` is done, this reads the attempts that they lack."""
-        totals = self._read_row(task)
-        if totals.unread_after is None:
-            return totals
-        unread = self.rows.all(row_keys.dynamo_attempts(task), Attempt, after=totals.unread_after)
-        return reduce(TaskTotals.add, unread, totals)
-
-    def is_added_up(self, task: str) -> bool:
-        """Return whether a task's stored totals include all its attempts."""
-        return self._read_row(task).unread_after is None
-
-    def add_up_earlier(self, task: str) -> int:
-        """Add the next page of attempts from earlier releases to a task's totals.
-
-        Return their number, which is 0 at the end.
-        """
-        known = self._read_row(task)
-        if known.unread_after is None:
-            return 0
-        partition = row_keys.dynamo_attempts(task)
-        page, after = self.rows.page(partition, Attempt, limit=PAGE_ATTEMPTS, after=known.unread_after or None)
-        added = reduce(TaskTotals.add, page, known).model_copy(update={"unread_after": after})
-        # If another caller has changed the row since it was read, that row stays.
-        self.rows.change(
-            row_keys.DYNAMO_ATTEMPT_TOTALS,
-            task,
-            TaskTotals,
-            lambda row: row if row and row != known else added,
-        )
-        return len(page)
-
-    def _read_row(self, task: str) -> TaskTotals:
+        """Return a task's totals."""
         return self.rows.get(row_keys.DYNAMO_ATTEMPT_TOTALS, task, TaskTotals) or TaskTotals()
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, UpdateLate
-from edgetrain.server.state.run_index import RunIndex
+from edgetrain.server.state.run_index import ComputedRunIndex, RunIndex
 
 
 @dataclass
@@ -36,7 +36,7 @@ class MemoryStateTable:
     @property
     def run_index(self) -> RunIndex:
         """See `StateTable`."""
-        return RunIndex(self.runs)
+        return ComputedRunIndex(self.runs)
 
     def create_run(self, row: RunRow) -> RunRow:
         """See `StateTable`."""

@@ -46,5 +46,5 @@ def charged_devices(tickets: TicketStore, budget: PrivacyBudget) -> list[DeviceR
     # A client has a check-in once it has asked for work. One more than the limit shows that the fleet is large.
     clients = [*islice(tickets.all_checked_in(budget.task), limits.SAMPLED_DEVICES + 1)]
     if len(clients) > limits.SAMPLED_DEVICES:
-        return tickets.private_rounds.read(budget)
+        return tickets.private_rounds.read(budget.task)
     return [client.rounds_by_run for client in clients if client.private_rounds]

@@ -4,18 +4,16 @@ The step StartRun adds each run, and lists of runs read the index through the st
 (`RunPlace`) has its task, its time and its number. A *comparison* is a run without rounds that measures a version after
 a training. It gets no number, and is listed under the run that *caused* it (`run_numbers.py`).
 
-The runs' own rows are sorted by id, so a page of the newest runs needs all rows. `RunIndex` does read them all, and
-serves the state table in memory. `StoredRunIndex` avoids that with its own rows in the DynamoDB partition `INDEX`:
+The runs' own rows are sorted by id, so a page of the newest runs needs all rows. `ComputedRunIndex` does read them
+all, and serves the state table in memory. `StoredRunIndex` avoids that with its own rows in the partition `INDEX`:
 
 - each run's place under three sort keys: by task and number, by time, and by id. The first two sort newest first;
-- each task's number of runs;
-- a marker that the runs of earlier releases of Edgetrain, which had no index, have been added.
+- each task's number of runs.
 """
 
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from edgetrain.common import row_keys
 from edgetrain.common.row_keys import DYNAMO_RUN_INDEX as INDEX
@@ -29,7 +27,7 @@ from edgetrain.server.state.run_numbers import (
     number_runs,
     place_run,
 )
-from edgetrain.storage.rows import BODY, WRITES_AT_ONCE, TableRows
+from edgetrain.storage.rows import BODY, TableRows
 
 #: A repeated StartRun looks among this many of its task's newest numbers for one that it has claimed already.
 RECENT_NUMBERS: Final = 100
@@ -43,22 +41,16 @@ class RunPage(NamedTuple):
     total: int
 
 
-class RunIndex:
-    """An index that stores nothing, and is computed from all rows. So its two methods for adding do nothing."""
-
-    def __init__(self, list_rows: Callable[[], list[RunRow]]) -> None:
-        self._list_rows = list_rows
-
-    def add_earlier(self) -> None:
-        """Add the runs that earlier releases stored. Call it before a new run's row is created."""
+class RunIndex(Protocol):
+    """The numbers and the order of all runs."""
 
     def add(self, row: RunRow) -> None:
         """Give a run its place, unless it has one."""
+        ...
 
     def find_places(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
         """Return the places of runs by id. One that is being started may have none yet."""
-        places = number_runs(self._list_rows())
-        return {run_id: places[run_id] for run_id in run_ids if run_id in places}
+        ...
 
     def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
         """Return at most `limit` runs of a task, or of all tasks if `task` is None, newest first.
@@ -68,6 +60,29 @@ class RunIndex:
         Raises:
             RunNotFound: the list has no run `after`.
         """
+        ...
+
+    def list_newest(self, limit: int) -> dict[str, list[str]]:
+        """Return what the first `page` of each task has, by task."""
+        ...
+
+
+class ComputedRunIndex:
+    """An index that stores nothing, and is computed from all rows."""
+
+    def __init__(self, list_rows: Callable[[], list[RunRow]]) -> None:
+        self._list_rows = list_rows
+
+    def add(self, row: RunRow) -> None:
+        """Do nothing, because the run's own row gives it its place."""
+
+    def find_places(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
+        """See `RunIndex`."""
+        places = number_runs(self._list_rows())
+        return {run_id: places[run_id] for run_id in run_ids if run_id in places}
+
+    def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
+        """See `RunIndex`."""
         places = reversed(number_runs(self._list_rows()).values())
         run_ids = [place.run_id for place in places if _is_listed(place, task)]
         if after is not None and after not in run_ids:
@@ -76,43 +91,24 @@ class RunIndex:
         return RunPage(run_ids[start : start + limit], start + limit < len(run_ids), len(run_ids))
 
     def list_newest(self, limit: int) -> dict[str, list[str]]:
-        """Return what the first `page` of each task has, by task."""
+        """See `RunIndex`."""
         return _group_by_task(reversed(number_runs(self._list_rows()).values()), limit)
 
 
-class _Count(Contract):
-    """How many runs a task has; or, in the marker, how many runs of earlier releases were added to the index."""
+class RunCount(Contract):
+    """How many runs a task has."""
 
     runs: int
 
 
-class StoredRunIndex(RunIndex):
+class StoredRunIndex:
     """The index in the state table.
 
-    Until `add_earlier` has finished once, which happens when a run starts, the answers are computed as in `RunIndex`.
     `rows.add` writes a row only if it is missing, `rows.put` always, and `rows.change` applies a function to it.
     """
 
-    def __init__(self, rows: TableRows, list_rows: Callable[[], list[RunRow]]) -> None:
-        super().__init__(list_rows)
+    def __init__(self, rows: TableRows) -> None:
         self._rows = rows
-        self._was_complete = False
-
-    def add_earlier(self) -> None:
-        """See `RunIndex`. Callers that do this at the same time write the same rows."""
-        if self._is_complete():
-            return
-        places = number_runs(self._list_rows()).values()
-        if self._is_complete():  # another caller was quicker, so the rows may include new runs
-            return
-        # The places are oldest first, so each task keeps its highest number.
-        counts = {place.task: place.number for place in places if place.caused_by is None}
-        entries: list[tuple[str, Contract]] = [(key, place) for place in places for key in _list_keys(place)]
-        entries += ((row_keys.dynamo_run_count(task), _Count(runs=count)) for task, count in counts.items())
-        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-            list(pool.map(lambda entry: self._rows.add(INDEX, *entry), entries))
-        # The marker is written last, so that an interrupted call is repeated.
-        self._rows.put(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count(runs=len(places)))
 
     def add(self, row: RunRow) -> None:
         """See `RunIndex`. The row by id is written last, so that a retry completes an attempt that was interrupted."""
@@ -133,19 +129,15 @@ class StoredRunIndex(RunIndex):
     def remove_only_run(self, run_id: str) -> None:
         """Remove a task's only run, and the task's count. `edgetrain doctor` cleans up its trial run with this."""
         if (place := self._find_place(run_id)) is not None:
-            for key in (row_keys.dynamo_run_count(place.task), *_list_keys(place)):
+            for key in (row_keys.dynamo_run_count(place.task), *list_keys(place)):
                 self._rows.delete(INDEX, key)
 
     def find_places(self, run_ids: Iterable[str]) -> dict[str, RunPlace]:
         """See `RunIndex`."""
-        if not self._is_complete():
-            return super().find_places(run_ids)
         return read_places(self._rows, run_ids)
 
     def page(self, task: str | None, *, after: str | None, limit: int) -> RunPage:
         """See `RunIndex`."""
-        if not self._is_complete():
-            return super().page(task, after=after, limit=limit)
         start = None
         if after is not None:
             last = self._find_place(after)
@@ -154,26 +146,18 @@ class StoredRunIndex(RunIndex):
             start = _key_by_time(last) if task is None else row_keys.dynamo_run_number(task, last.number)
         prefix = row_keys.DYNAMO_RUN_TIME if task is None else row_keys.dynamo_run_numbers(task)
         places, following = self._rows.page(INDEX, RunPlace, limit=limit, prefix=prefix, after=start)
-        counts = self._rows.all(INDEX, _Count, row_keys.dynamo_run_count(task))
+        counts = self._rows.all(INDEX, RunCount, row_keys.dynamo_run_count(task))
         return RunPage([place.run_id for place in places], following is not None, sum(count.runs for count in counts))
 
     def list_newest(self, limit: int) -> dict[str, list[str]]:
         """See `RunIndex`. A task's count is its highest number, so all tasks' places are read together."""
-        if not self._is_complete():
-            return super().list_newest(limit)
         prefix = row_keys.dynamo_run_count(None)
         wanted = []
         for item in self._rows.items(INDEX, prefix):
             task = item["SK"]["S"].removeprefix(prefix).removesuffix("#")
-            numbers = range(_Count.model_validate_json(item[BODY]["S"]).runs, 0, -1)[:limit]
+            numbers = range(RunCount.model_validate_json(item[BODY]["S"]).runs, 0, -1)[:limit]
             wanted += [(INDEX, row_keys.dynamo_run_number(task, number)) for number in numbers]
         return _group_by_task(self._rows.get_many(wanted, RunPlace), limit)
-
-    def _is_complete(self) -> bool:
-        """Return whether `add_earlier` has finished. That cannot be undone, so True is remembered."""
-        if not self._was_complete:
-            self._was_complete = self._rows.get(INDEX, row_keys.DYNAMO_EARLIER_RUNS, _Count) is not None
-        return self._was_complete
 
     def _find_place(self, run_id: str) -> RunPlace | None:
         return self._rows.get(INDEX, row_keys.dynamo_run_place(run_id), RunPlace)
@@ -206,10 +190,10 @@ class StoredRunIndex(RunIndex):
     def _raise_count(self, place: RunPlace) -> None:
         """Raise the task's count to this run's number. Taking the maximum makes retries and any order harmless."""
 
-        def raise_count(stored: _Count | None) -> _Count:
-            return _Count(runs=max(place.number, 0 if stored is None else stored.runs))
+        def raise_count(stored: RunCount | None) -> RunCount:
+            return RunCount(runs=max(place.number, 0 if stored is None else stored.runs))
 
-        self._rows.change(INDEX, row_keys.dynamo_run_count(place.task), _Count, raise_count)
+        self._rows.change(INDEX, row_keys.dynamo_run_count(place.task), RunCount, raise_count)
 
 
 def _is_listed(place: RunPlace, task: str | None) -> bool:
@@ -234,7 +218,7 @@ def _key_by_time(place: RunPlace) -> str:
     return row_keys.dynamo_run_time(datetime.fromisoformat(place.created_at).timestamp(), place.run_id)
 
 
-def _list_keys(place: RunPlace) -> list[str]:
+def list_keys(place: RunPlace) -> list[str]:
     """Return the sort keys under which a run is stored, the one by id last. A comparison has only that one."""
     by_id = row_keys.dynamo_run_place(place.run_id)
     if place.caused_by is not None:

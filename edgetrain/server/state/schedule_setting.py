@@ -263,8 +263,8 @@ def store_schedule(
         if stored is None:
             return schedule
         # These are not settings, but work in progress: the current attempt, the one whose version is being released,
-        # the results that successors have to reach, and the last halt or rollback that has paused the schedule.
-        kept = ["current", "release", "yardsticks", "paused_by_rollout"]
+        # and the last halt or rollback that has paused the schedule.
+        kept = ["current", "release", "paused_by_rollout"]
         if stored.is_paused_by_operator and not stored.is_removed:
             kept += ["is_paused", "is_paused_by_operator", "paused_at"]
         if keeps_stages:

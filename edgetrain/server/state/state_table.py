@@ -121,7 +121,7 @@ class DynamoStateTable:
         self._client = client
         self._table = table
         self._rows = TableRows(client, table, sleep=sleep)
-        self.run_index = StoredRunIndex(self._rows, self.runs)
+        self.run_index = StoredRunIndex(self._rows)
 
     # --- runs
 

@@ -11,9 +11,9 @@ import pytest
 from edgetrain import keys
 from edgetrain.common.archives import pack, read_members
 from edgetrain.errors import ExtraMissing
+from edgetrain.migrations.deployment.stray_files import list_stray_files, remove_stray_files
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.tasks.programs import current_program, use_program, with_names
-from edgetrain.sdk.tasks.stored_sources import list_stray_files, remove_stray_files
 from edgetrain.server.state.current_task import find_job_archive
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler import building

@@ -24,6 +24,9 @@ from edgetrain.datasets.owners import client_id
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.ids import is_id
+from edgetrain.migrations.deployment.rewriting import GetPublisher
+from edgetrain.migrations.deployment.stray_files import remove_stray_files
+from edgetrain.migrations.deployment.version_examples import erase_in_versions
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.erasure.examples import (
     delete_examples,
@@ -36,11 +39,8 @@ from edgetrain.sdk.data.erasure.examples import (
 from edgetrain.sdk.data.erasure.results import erase_run_results, erase_training_results
 from edgetrain.sdk.data.erasure.successors import has_client
 from edgetrain.sdk.data.erasure.updates import RunErasure, index_published_models, list_erased_rounds, plan_run_erasure
-from edgetrain.sdk.data.erasure.versions import erase_in_versions
 from edgetrain.sdk.documents import ErasedDocument
 from edgetrain.sdk.models.registry import list_models
-from edgetrain.sdk.models.rewriting import GetPublisher
-from edgetrain.sdk.tasks.stored_sources import remove_stray_files
 from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.base import ObjectStore, find_record, parse_record, read_recoverable
 

@@ -11,9 +11,9 @@ from edgetrain.contracts import Contract, ScoredModel
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
-from edgetrain.models.inference.outliers import renew_ranges
+from edgetrain.migrations.deployment.references import renew_ranges
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.storage.base import ObjectStore, delete_noncurrent, find_record, write_record
+from edgetrain.storage.base import ObjectStore, delete_noncurrent, delete_prefix, find_record, write_record
 
 
 def erase_run_results(runs: ObjectStore, run_id: str) -> None:
@@ -26,8 +26,6 @@ def erase_run_results(runs: ObjectStore, run_id: str) -> None:
     matches = map(keys.ROUND_RESULT.match, (one.key for one in runs.versions(keys.rounds_prefix(run_id))))
     for key in sorted({match[0] for match in matches if match}):
         if key.endswith(keys.REFERENCE_FILE):
-            # A reference has histograms of the test examples. Earlier releases also stored each column's smallest and
-            # largest value, which belong to single examples. `renew_ranges` computes the ranges from the histograms.
             _rewrite_record(runs, key, Reference, renew_ranges)
         else:
             _rewrite_record(runs, key, RunQuality, drop_examples)
@@ -41,13 +39,6 @@ def erase_training_results(federation: Federation, training_id: str) -> int:
     _rewrite_record(federation.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel, drop_examples)
     reports = delete_prefix(federation.runs, keys.training_file(training_id, keys.TRAINING_REPORT_FILE))
     return reports + delete_prefix(federation.models, f"{keys.job_output(training_id)}/")
-
-
-def delete_prefix(store: ObjectStore, prefix: str) -> int:
-    """Delete all versions of the keys with this prefix, and return the number of keys."""
-    versions = list(store.versions(prefix))
-    store.delete(versions)
-    return len({version.key for version in versions})
 
 
 def _rewrite_record[Record: Contract](

@@ -31,7 +31,7 @@ from edgetrain.server.api.fleet.messages import (
     SiteRevocation,
     WholeFleetChange,
 )
-from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors, refuse_without_index
+from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors
 from edgetrain.server.api.http import (
     Request,
     Response,
@@ -94,7 +94,6 @@ def rename_device(fleet: Fleet, request: Request) -> Response:
     wanted = read_body(request, NewName)
     _check_not_revoked(row.name, row.revoked_at)
     # Without the index of names, checking that the new name is free would read all devices of a large fleet.
-    refuse_without_index(fleet.devices.names)
     with refuse_usage_errors(), acting(request):
         renamed = renaming.rename_device(fleet.devices, row, wanted.name, fleet.now(), wanted.seen)
     return fresh(*fleet.device_entries([renamed]))

@@ -13,7 +13,7 @@ from datetime import datetime
 from edgetrain.server.api.actions import acting
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.fleet.messages import NewDevice, NewSite
-from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors, refuse_without_index
+from edgetrain.server.api.fleet.usage_errors import refuse_usage_errors
 from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
 from edgetrain.server.state.fleet.enrolling import Invitations, check_invitation, enrol, task_for_sites
 from edgetrain.storage.base import ObjectStore
@@ -32,7 +32,6 @@ def invite_device(invitations: Invitations, now: Callable[[], datetime], request
     parameters(request)
     new = read_body(request, NewDevice)
     # Without the index of names, checking that the name is free would read all devices of a large fleet.
-    refuse_without_index(invitations.devices.names)
     with refuse_usage_errors(), acting(request):
         return fresh(enrol(invitations.devices, invitations.publisher, new.name, invitations.api, now(), new.count))
 

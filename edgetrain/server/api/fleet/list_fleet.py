@@ -36,12 +36,9 @@ def list_devices(fleet: Fleet, request: Request) -> Response:
         rows = [row for row in rows if row.name.startswith(query.prefix or "")]
         entries = fleet.device_entries(rows) if query.id is None else tuple(map(fleet.describe_with_history, rows))
         return fresh(DeviceList(devices=entries, next=last, is_complete=True))
-    wanted = _page(query)
-    # Devices that an earlier version has enrolled are not in the index of names. Each request adds some of them.
-    is_complete = fleet.devices.names.catch_up()
-    rows, last = fleet.devices.names.page(**wanted)
+    rows, last = fleet.devices.names.page(**_page(query))
     following = last and last.replace(IN_KEY, IN_URL)
-    return fresh(DeviceList(devices=fleet.device_entries(rows), next=following, is_complete=is_complete))
+    return fresh(DeviceList(devices=fleet.device_entries(rows), next=following, is_complete=True))
 
 
 def list_sites(fleet: Fleet, request: Request) -> Response:
@@ -66,7 +63,6 @@ def _search(fleet: Fleet, query: DevicesQuery) -> tuple[list[DeviceRow], str | N
         # `troubled` also includes the devices that are silent or absent.
         return fleet.find_unhealthy(query.limit, query.next, with_missing=query.health == "troubled")
     if query.fleet is not None:
-        fleet.devices.names.catch_up()  # adds some of the devices that an earlier version has not indexed
         return fleet.devices.names.page_of_fleet(query.fleet, limit=query.limit, after=query.next)
     if query.task is not None:
         members, last = fleet.devices.task_devices.page(query.task, fleet.now(), limit=query.limit, after=query.next)

@@ -22,11 +22,7 @@ class DeviceList(Contract):
 
     devices: tuple[DeviceEntry, ...]
     next: str | None
-    is_complete: bool = Field(
-        description=(
-            "False while devices that an earlier version enrolled may be missing. Each request adds some of them."
-        )
-    )
+    is_complete: bool = Field(description="Always true.")
 
 
 class SiteRefusal(Contract):

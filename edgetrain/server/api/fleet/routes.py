@@ -51,11 +51,9 @@ def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fi
     return ApiRoute(key, "fleet", summary, {200: reply}, errors, FOR_OPERATORS, OPERATORS, **fields)
 
 
-# The partitions of two indexes of devices, by name and by fleet, and of the row that records how far they cover the
-# devices of earlier versions.
+# The partitions of two indexes of devices, by name and by fleet.
 NAMES: Final = row_keys.DYNAMO_DEVICE_NAMES
 MEMBERS: Final = row_keys.DYNAMO_FLEET_MEMBERS
-NAMES_PROGRESS: Final = row_keys.DYNAMO_NAMES_PROGRESS[0]
 #: Allows listing the tasks. That is needed because each task has its own rows of the devices that ask for its work.
 LISTS_TASKS: Final = Objects(lists=(patterns.PROGRAMS,))
 #: The rows that are shown with a device or a site.
@@ -64,17 +62,13 @@ SHOWN: Final = (
     Rows(actions=("BatchGetItem",), partitions=(patterns.CHECK_INS, row_keys.DYNAMO_SOURCES)),
 )
 
-# It writes only the indexes of names and fleets, for devices that earlier versions enrolled.
 LIST_FLEET: Final = Function(
     name="ListFleet",
     access=Access(
         models=LISTS_TASKS,
         state_table=(
-            Rows(
-                actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SITES, patterns.DEVICE_STATES)
-            ),
-            Rows(actions=("Query", "PutItem"), partitions=(NAMES, MEMBERS)),
-            Rows(actions=("GetItem", "PutItem"), partitions=(NAMES_PROGRESS,)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SITES, patterns.DEVICE_STATES)),
+            Rows(actions=("Query",), partitions=(NAMES, MEMBERS)),
             Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
             *SHOWN,
             *READS_TASK_DEVICES,
@@ -94,8 +88,8 @@ INVITE_TO_FLEET: Final = Function(
         state_table=(
             Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_ENROLMENTS,)),
             CHOOSES_CODES,
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES, NAMES_PROGRESS)),
-            Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.DYNAMO_DEVICES,)),
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES,)),
+            Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
             Rows(actions=("Query",), partitions=(NAMES,)),
         ),
     ),
@@ -117,10 +111,9 @@ CHANGE_FLEET: Final = Function(
             ),
             *SHOWN,
             CHOOSES_CODES,
-            Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.DYNAMO_DEVICES,)),
+            Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
             Rows(actions=("Query", "PutItem", "DeleteItem"), partitions=(NAMES,)),
             Rows(actions=("Query",), partitions=(MEMBERS,)),
-            Rows(actions=("GetItem",), partitions=(NAMES_PROGRESS,)),
             Rows(actions=("GetItem", "BatchGetItem", "PutItem"), partitions=(patterns.SITE_WORK,)),
             Rows(actions=("DeleteItem",), partitions=(patterns.REPORTERS,)),
         ),

@@ -77,7 +77,10 @@ ROLL_OUT_MODEL: Final = Function(
         models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES, patterns.ALLOWED_ROLLOUTS)),
         state_table=(
             Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SCHEDULES)),
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SCHEDULES)),
+            Rows(
+                actions=("Query",),
+                partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_SCHEDULES),
+            ),
             # A rollback pauses the task's schedule, which then needs attention.
             Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_ATTENTION,)),
             *READS_TASK_DEVICES,

@@ -295,9 +295,7 @@ def _charge(rounds: Rounds, opened: Opened, known: CheckIn) -> None:
     row = opened.round
     tickets = rounds.tickets
     charged = tickets.check_in(row.task, known.client, lambda stored: (stored or known).charged(row.run_id, row.round))
-    # With the run's very first ticket, the index learns that it covers all of this run.
-    is_first = row.round == 1 and not row.is_evaluation and not opened.given
-    tickets.private_rounds.add(row.task, charged, new_run=row.run_id if is_first else None)
+    tickets.private_rounds.add(row.task, [charged.rounds_by_run])
 
 
 def _take_seat(rounds: Rounds, opened: Opened, now: float) -> bool:

@@ -13,7 +13,4 @@ def read_terms(stores: RetrainingStores, schedule: TaskSchedule, attempt: Attemp
     if attempt.live_version is None:
         return ReleaseTerms(has_stages=has_stages)
     terms = read_live_terms(stores, read_manifest(stores.models, attempt.task, attempt.live_version))
-    # Release 0.8 stored a version's yardstick in the row of the schedule that had promoted it.
-    kept = (one.yardsticks.get(str(attempt.live_version)) for one in stores.schedules.schedules(attempt.task))
-    earlier = terms.earlier or next(filter(None, kept), None)
-    return terms.model_copy(update={"earlier": earlier, "has_stages": has_stages})
+    return terms.model_copy(update={"has_stages": has_stages})

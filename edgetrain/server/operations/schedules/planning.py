@@ -181,7 +181,6 @@ def _plan_evaluation(stores: RetrainingStores, entry: ScheduleEntry, attempt: At
         return attempt.end("skipped", "no version is live yet")
     due_at = datetime.fromisoformat(attempt.due_at).timestamp()
     given = {**entry.schedule.input, "base_version": version}
-    given.pop("accept_interface_change", None)  # release 0.7 stored it, although an evaluation refuses it
     given = add_task_devices(stores, given, due_at)
     run = parse_input(given)
     # A version with differential privacy may be measured automatically only on some test sets.

@@ -62,14 +62,7 @@ def follow_run(stores: RetrainingStores, attempt: Attempt) -> Attempt:
     attempt = _charge_run(stores, attempt, row, execution)
     if execution.status != "SUCCEEDED":
         return end_failed(attempt, execution)
-    attempt = attempt.replace(version=row.model_version)
-    # Usually the schedule compares the versions itself. A run has a decision only if an earlier release of Edgetrain
-    # has started it with `promote`. Its `obstacle` is None if the version was simply found to be worse.
-    if row.promotion is None:
-        return attempt.replace(phase="comparing")
-    if row.promotion.is_promoted:
-        return note_promotion(stores, attempt.explain(row.promotion.why))
-    return attempt.end(row.promotion.obstacle or "worse", row.promotion.why)
+    return attempt.replace(version=row.model_version, phase="comparing")
 
 
 def _charge_run(stores: RetrainingStores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:

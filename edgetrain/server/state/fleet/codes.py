@@ -1,6 +1,6 @@
 """The codes with which devices enrol and sites join, in the state table.
 
-Each code has a row under its SHA-256. Each name has one more row (`_Newest`), which says which of its codes is valid:
+Each code has a row under its SHA-256. Each name has a row (`NewestCode`), which says which of its codes is valid:
 only the newest one. So one write cancels all earlier codes. That row is changed by compare-and-swap, so it also decides
 between two devices that want the same name at the same time.
 
@@ -11,12 +11,11 @@ have separate names. All times are seconds since 1970.
 """
 
 from collections.abc import Callable
-from datetime import datetime
 from typing import Final
 
 from edgetrain import limits
 from edgetrain.common import row_keys
-from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier, SiteRow
+from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier
 from edgetrain.errors import CodeRefused, NameTaken
 from edgetrain.server.state.change_entries import is_recording, note, read_noted
 from edgetrain.storage.rows import TableRows
@@ -26,11 +25,10 @@ UNKNOWN: Final = "the code is unknown, already used, or has expired"
 CANCELLED: Final = "the code was cancelled, by a newer code for its name, a removal, or the suspension of its fleet"
 
 
-class _Newest(Contract):
+class NewestCode(Contract):
     """The row of a name: which of its codes is valid, and which device has claimed it."""
 
-    #: The valid code, or None if all are cancelled, and the time of the last change to that. Earlier releases of
-    #: Edgetrain do not write this row, so their codes count if they were created after `at`.
+    #: The valid code, or None if all are cancelled, and the time of the last change to that.
     digest: str | None = None
     at: float = 0
     #: The device that last enrolled under the name or was renamed to it, and when. Sites have this in their own rows.
@@ -47,8 +45,8 @@ class Codes:
     def add(self, digest: str, row: EnrolmentRow) -> None:
         """Store a code, and cancel all others of its name."""
         self._rows.add(row_keys.DYNAMO_ENROLMENTS, digest, row, expires_at=row.expires_at)
-        self._note_cancelled(row.name, _created_at(row), is_site=row.site is not None)
-        self._change(row.name, row.site is not None, lambda newest: _replaced(newest, digest, _created_at(row)))
+        self._note_cancelled(row.name, compute_created_at(row), is_site=row.site is not None)
+        self._change(row.name, row.site is not None, lambda newest: _replaced(newest, digest, compute_created_at(row)))
 
     def cancel(self, name: str, now: float, *, is_site: bool) -> None:
         """Cancel all codes of a name."""
@@ -70,7 +68,7 @@ class Codes:
         return any(
             (row.name, row.site is not None, row.device) == (name, is_site, None)
             and now < row.expires_at
-            and self._is_valid(newest, digest, row)
+            and digest == newest.digest
             for digest, row in self._rows.by_key(row_keys.DYNAMO_ENROLMENTS, EnrolmentRow)
         )
 
@@ -107,7 +105,7 @@ class Codes:
 
     def is_cancelled(self, digest: str, row: EnrolmentRow) -> bool:
         """Return whether a code is no longer the valid one of its name."""
-        return not self._is_valid(self._read_newest(row.name, is_site=row.site is not None), digest, row)
+        return digest != self._read_newest(row.name, is_site=row.site is not None).digest
 
     def claim_name(self, name: str, device: str, now: float) -> None:
         """Reserve a name for a device that is being renamed. If two want it at once, only one gets it.
@@ -116,7 +114,7 @@ class Codes:
             NameTaken: another device has it, or is about to get it.
         """
 
-        def claimed(newest: _Newest) -> _Newest:
+        def claimed(newest: NewestCode) -> NewestCode:
             if (obstacle := self._describe_holder(newest, name, device, now)) is not None:
                 raise NameTaken(obstacle)
             return newest.model_copy(update={"device": device, "claimed_at": now})
@@ -144,24 +142,22 @@ class Codes:
         is_last = len(members) + 1 == row.count
         return row.model_copy(update={"members": (*members, device), "device": device if is_last else None})
 
-    def _read_newest(self, name: str, *, is_site: bool) -> _Newest:
+    def _read_newest(self, name: str, *, is_site: bool) -> NewestCode:
         """Return a name's row, or an empty one if it has none."""
         sort = row_keys.dynamo_newest_code(name, is_site=is_site)
-        return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
+        return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, NewestCode) or NewestCode()
 
-    def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
+    def _claimed(self, newest: NewestCode, digest: str, row: EnrolmentRow, device: str, now: float) -> NewestCode:
         """Return a name's row after a device has used one of its codes, or raise `CodeRefused`."""
-        if not self._is_valid(newest, digest, row):
+        if digest != newest.digest:
             raise CodeRefused(CANCELLED)
-        # A valid code of an earlier release is not named in the row yet. Naming it cancels the name's other codes.
-        claimed = newest if newest.digest == digest else _replaced(newest, digest, max(now, _created_at(row)))
         if row.site is not None:
-            return claimed
+            return newest
         if (obstacle := self._describe_holder(newest, row.name, device, now)) is not None:
             raise CodeRefused(obstacle)
-        return claimed.model_copy(update={"device": device, "claimed_at": now})
+        return newest.model_copy(update={"device": device, "claimed_at": now})
 
-    def _describe_holder(self, newest: _Newest, name: str, device: str, now: float) -> str | None:
+    def _describe_holder(self, newest: NewestCode, name: str, device: str, now: float) -> str | None:
         """Return why `device` cannot have a name, or None if it can.
 
         Another device's claim holds while that device has the name and is not revoked, or while its request may still
@@ -179,30 +175,18 @@ class Codes:
             return f"another device is enrolling as {name}: try again in a minute"
         return None
 
-    def _is_valid(self, newest: _Newest, digest: str, row: EnrolmentRow) -> bool:
-        """Return whether a code is the newest of its name.
-
-        A code from an earlier release is not named in `newest`, so its time of creation decides. Those releases also
-        did not cancel a site's invitations when they removed it, so an invitation from before that is invalid.
-        """
-        if digest == newest.digest:
-            return True
-        site = None if row.site is None else self._rows.get(row_keys.DYNAMO_SITES, row.name, SiteRow)
-        left_at = 0 if site is None or site.left_at is None else datetime.fromisoformat(site.left_at).timestamp()
-        return _created_at(row) > newest.at and _created_at(row) >= left_at
-
-    def _change(self, name: str, is_site: bool, change: Callable[[_Newest], _Newest]) -> None:
+    def _change(self, name: str, is_site: bool, change: Callable[[NewestCode], NewestCode]) -> None:
         """Change a name's row by compare-and-swap. `change` may be called more than once, and may raise."""
         sort = row_keys.dynamo_newest_code(name, is_site=is_site)
-        self._rows.change(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest, lambda stored: change(stored or _Newest()))
+        self._rows.change(row_keys.DYNAMO_NEWEST_CODES, sort, NewestCode, lambda stored: change(stored or NewestCode()))
 
 
-def _created_at(row: EnrolmentRow) -> float:
+def compute_created_at(row: EnrolmentRow) -> float:
     """Return when a code was created, in seconds since 1970: its expiry less the fixed lifetime of its kind."""
     return row.expires_at - (limits.ENROLMENT_SECONDS if row.site is None else limits.INVITATION_DAYS * 86_400)
 
 
-def _replaced(newest: _Newest, digest: str | None, at: float) -> _Newest:
+def _replaced(newest: NewestCode, digest: str | None, at: float) -> NewestCode:
     """Return a name's row with `digest` as its only valid code. None cancels all codes.
 
     Its time never decreases, so that a slow clock revives no code.

@@ -42,7 +42,6 @@ from edgetrain.contracts.drift import (
     Watch,
     WatchRow,
 )
-from edgetrain.contracts.earlier_wordings import is_earlier_summary_about
 from edgetrain.federated.fleet.drift import measure_change
 from edgetrain.server.state.fleet.findings import FindingStore
 from edgetrain.storage.rows import TableRows
@@ -174,9 +173,7 @@ class MonitoringStore:
             for version in versions:
                 partition = row_keys.dynamo_drift(task, version)
                 for key, point in self._rows.by_key(partition, DriftPoint):
-                    # Judgements of earlier releases may name a device only in the text of their summary.
-                    is_named = row.name in (*point.devices, point.only_device)
-                    if is_named or is_earlier_summary_about(point.summary, row.name):
+                    if row.name in (*point.devices, point.only_device):
                         self._rows.delete(partition, key)
         self.forget(device, task)
 

@@ -8,17 +8,17 @@ So one row keeps the counts of only those devices that could be the busiest: the
 exceeds in every run. For example, {a: 3, b: 1} and {a: 1, b: 2} both stay, and {a: 1, b: 1} is dropped. If these are
 too many, two are replaced by their maximum in each run, which can only overstate epsilon.
 
-The route that gives out tickets calls `add`, `privacy_budgets.py` calls `read` for a large fleet, and an upgrade calls
-`complete`.
+The route that gives out tickets calls `add`, and `privacy_budgets.py` calls `read` for a large fleet.
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from functools import reduce
 from typing import Final
 
 from edgetrain.common import row_keys
-from edgetrain.contracts import CheckIn, Contract, Identifier, PrivacyBudget
+from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.tickets import DeviceRounds
+from edgetrain.server.state.migration import require_migrated
 from edgetrain.storage.rows import TableRows
 
 #: The most counts in the row, over all its devices and runs. The row is read for every private ticket, so it has to
@@ -29,10 +29,9 @@ SORT_KEY: Final = "BUSIEST"
 
 
 class _Busiest(Contract):
-    """A task's row. It covers all charges of the `runs`. In other runs, an earlier release may have charged more."""
+    """A task's row."""
 
     devices: tuple[dict[Identifier, int], ...] = ()
-    runs: tuple[Identifier, ...] = ()
 
 
 class PrivateRounds:
@@ -41,49 +40,20 @@ class PrivateRounds:
     def __init__(self, rows: TableRows) -> None:
         self._rows = rows
 
-    def add(self, task: str, device: CheckIn, *, new_run: str | None = None) -> None:
-        """Add the rounds that a device was charged for, before it gets its ticket.
-
-        Most calls change nothing, and then the row is only read. `new_run` names a run that has had no ticket before,
-        so that the index covers all of it.
-        """
-        self._change(task, [device.rounds_by_run], [] if new_run is None else [new_run])
-
-    def read(self, budget: PrivacyBudget) -> list[DeviceRounds]:
-        """Return the busiest devices' rounds by run. Each real device is covered by one entry, in all runs.
-
-        `budget` is the task's privacy budget, and lists its private runs. A run that the index does not cover counts
-        with the most rounds that a device could have had in it.
-        """
-        row = self._read_row(budget.task)
-        unknown = {share.run_id: share.rounds_of_a_device for share in budget.runs if share.run_id not in row.runs}
-        # Without any device in the index, one empty entry still carries the runs that it does not cover.
-        return [{**rounds, **unknown} for rounds in row.devices or ({},)]
-
-    def complete(self, budget: PrivacyBudget) -> None:
-        """Add the runs that earlier releases have charged without this index.
-
-        This reads all check-ins of the task. The function that gives out tickets must already be of this release, or
-        the index would miss its later charges.
-        """
-        indexed = self._read_row(budget.task).runs
-        if runs := [share.run_id for share in budget.runs if share.has_devices and share.run_id not in indexed]:
-            clients = self._rows.all(row_keys.dynamo_check_ins(budget.task), CheckIn)
-            self._change(budget.task, reduce(_include, (one.rounds_by_run for one in clients), []), runs)
-
-    def _read_row(self, task: str) -> _Busiest:
-        """Return a task's row, or an empty one. It is read by a query, which all readers of check-ins are granted."""
-        return next(self._rows.all(row_keys.dynamo_private_rounds(task), _Busiest), _Busiest())
-
-    def _change(self, task: str, devices: list[DeviceRounds], runs: Iterable[str]) -> None:
-        """Include these devices in the task's row, and mark `runs` as covered, without losing a concurrent change."""
+    def add(self, task: str, devices: Sequence[DeviceRounds]) -> None:
+        """Add the rounds that devices were charged for, before they get their tickets. Most calls only read."""
 
         def added(stored: _Busiest | None) -> _Busiest:
-            row = stored or _Busiest()
-            busiest = reduce(_include, devices, [*row.devices])
-            return _Busiest(devices=tuple(busiest), runs=tuple(dict.fromkeys((*row.runs, *runs))))
+            return _Busiest(devices=tuple(reduce(_include, devices, [*(stored or _Busiest()).devices])))
 
         self._rows.change(row_keys.dynamo_private_rounds(task), SORT_KEY, _Busiest, added)
+
+    def read(self, task: str) -> list[DeviceRounds]:
+        """Return the busiest devices' rounds by run. Each real device is covered by one entry, in all runs."""
+        # The API gives out the tickets, so the index may lack charges until the API's stack has been migrated, too.
+        require_migrated(self._rows, "api")
+        # The row is read by a query, which all readers of check-ins are granted.
+        return [*next(self._rows.all(row_keys.dynamo_private_rounds(task), _Busiest), _Busiest()).devices]
 
 
 def _include(busiest: list[DeviceRounds], new: DeviceRounds) -> list[DeviceRounds]:

@@ -18,7 +18,6 @@ import base64
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
-from functools import partial
 from typing import Any
 
 from edgetrain import keys, limits
@@ -203,29 +202,6 @@ class Rollouts:
             return done
         caveats = read_onnx_caveats(add_attached_onnx(manifest, self.models.get), self.models.get)
         return done.model_copy(update={"warning": warn_about(manifest, None, caveats)})
-
-    def sign_earlier(self, say: Callable[[str], None]) -> None:
-        """Add the signature that devices need to versions which earlier releases of Edgetrain have rolled out.
-
-        Devices get a manifest without the names of the sites that trained the version. Earlier releases signed only the
-        full manifest, so devices would refuse the anonymous one. `say` gets a line for each version that is signed now,
-        or cannot be.
-        """
-        orders = [rollout.ordered for rollout in self.devices.rollouts()]
-        versions = [(order.task, number) for order in orders for number in (order.version, order.previous) if number]
-        for task, version in versions:
-            key = partial(keys.model_file, task, version)
-            if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
-                # Without its first signature, nothing shows that the stored manifest is the one that was rolled out.
-                continue
-            stored = self.models.get(key(keys.MANIFEST_FILE))
-            if self.models.find(key(choose_signature_file(stored, anonymize_manifest(stored)))) is None:
-                try:
-                    self._sign_manifest(task, version)
-                except DataInvalid as error:
-                    say(f"{error}, so devices do not get it: roll out another version of task {task}")
-                else:
-                    say(f"signed version {version} of task {task} for devices, without the names of its sites")
 
     def _find_candidates(self, task: str, percent: int = 100, plan: StagePlan | None = None) -> Candidates:
         """Return the task's devices, among which a roll-out chooses.

@@ -16,7 +16,6 @@ task. *Work* is taking part in a round. A *roll-out* brings a new version to a t
 import zlib
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
@@ -32,7 +31,7 @@ from edgetrain.federated.fleet.selection import Candidates
 from edgetrain.federated.fleet.stages import can_take_version
 from edgetrain.server.state.changes import new_position
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
-from edgetrain.storage.rows import WRITES_AT_ONCE, TableRows
+from edgetrain.storage.rows import TableRows
 
 #: A device belongs to a task for this long after it was last seen with it.
 MEMBER_SECONDS: Final = limits.CHECK_IN_DAYS * 86_400
@@ -63,13 +62,6 @@ class Reporter(Contract):
     renewed_at: float
     #: A checksum of the device's latest `DeviceState`. Each report reads this row anyway.
     state: int | None = optional()
-
-
-class _Progress(Contract):
-    """The sort key up to which the reports that earlier releases stored are in the index."""
-
-    after: str | None = None
-    is_complete: bool = False
 
 
 class _StoredSample(Contract):
@@ -316,7 +308,7 @@ class TaskDevices:
     def find_newcomers(self) -> Candidates:
         """Return the enrolled devices that have not reported on any task.
 
-        The caller's IAM role must also be allowed to query the devices' partition, and not only to get its rows.
+        The caller's IAM role must also be allowed to query the partitions of devices and reports.
         """
         rows, last = self._rows.page(row_keys.DYNAMO_DEVICES, DeviceRow, limit=limits.SAMPLED_DEVICES)
         reports, has_more = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES)
@@ -356,23 +348,6 @@ class TaskDevices:
         for row in self._rows.all(row_keys.DYNAMO_REPORTS, ReportRow, row_keys.dynamo_report(device, "")):
             self._rows.delete(row_keys.dynamo_reporters(row.report.task), device)
 
-    def catch_up(self) -> bool:
-        """Add a page of the reports that earlier releases stored to the index. Return whether it has them all.
-
-        Those releases kept no index. The function WatchFleet calls this each minute.
-        """
-        progress = self._read_progress()
-        if progress.is_complete:
-            return True
-        reports, last = self._rows.page(
-            row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.REPORTS_AT_ONCE, after=progress.after
-        )
-        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-            # Reading the results raises any error of a thread, before the progress is stored.
-            list(pool.map(self.add, reports))
-        self._rows.put(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress(after=last, is_complete=last is None))
-        return last is None
-
     def _look_up(self, task: str, now: float) -> tuple[Sequence[_Ids], _StoredSample | None]:
         """Read as many ids as a small fleet has. If more follow, also the stored sample, unless that is outdated."""
         pages = self._read_ids(task, limits.SMALL_FLEET_DEVICES, None)
@@ -400,21 +375,10 @@ class TaskDevices:
             sharing |= monitoring.find_sharing(task, left, changed) if left else set()
         return health, frozenset(sharing)
 
-    def _read_progress(self) -> _Progress:
-        return self._rows.get(*row_keys.DYNAMO_REPORTERS_PROGRESS, _Progress) or _Progress()
-
     def _read_ids(self, task: str, limit: int, after: str | None) -> Sequence[_Ids]:
-        """Read a page of the index and one of the check-ins.
-
-        Until the index is complete, also one of all tasks' reports.
-        """
+        """Read a page of the index and one of the check-ins."""
         reporters, last = self._rows.page(row_keys.dynamo_reporters(task), Reporter, limit=limit, after=after)
-        pages = [_Ids(frozenset(one.device for one in reporters), last), self._read_check_ins(task, limit, after)]
-        if not self._read_progress().is_complete:
-            page = self._read_reports(task, after)
-            first = sorted(page.ids)[:limit]
-            pages.append(page if len(page.ids) <= limit else _Ids(frozenset(first), first[-1]))
-        return pages
+        return [_Ids(frozenset(one.device for one in reporters), last), self._read_check_ins(task, limit, after)]
 
     def _read_check_ins(self, task: str, limit: int, after: str | None) -> _Ids:
         """Read a page of the devices' check-ins, and skip those of browsers."""
@@ -425,18 +389,6 @@ class TaskDevices:
         # The page has ended among the browsers, so the reading jumps over the rest of them.
         rest = self._read_check_ins(task, max(limit - len(ids), 1), BROWSERS_TO)
         return _Ids(ids | rest.ids, rest.last)
-
-    def _read_reports(self, task: str, after: str | None) -> _Ids:
-        """Read a page of all tasks' reports, and return the devices after `after` that have one on this task."""
-        # A report's sort key is its device and then its task, and "~" sorts after every task's name.
-        start = None if after is None else row_keys.dynamo_report(after, "~")
-        rows, last = self._rows.page(row_keys.DYNAMO_REPORTS, ReportRow, limit=limits.SAMPLED_DEVICES, after=start)
-        ids = {row.device for row in rows if row.report.task == task}
-        if last is None:
-            return _Ids(frozenset(ids), None)
-        # The page may end among the last device's reports, so its report on this task is read separately.
-        cut = self._rows.get_many([(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(rows[-1].device, task))], ReportRow)
-        return _Ids(frozenset(ids | {row.device for row in cut}), rows[-1].device)
 
 
 def _summarize(

@@ -313,9 +313,7 @@ class DynamoTickets:
         The query is not strongly consistent, which halves its price. A client that misses a round asks again.
         """
         items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
-        # Earlier releases stored the fleet's size in this partition, under the key `DYNAMO_FLEET`. Such a row may
-        # still exist, and is not a round.
-        return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
+        return tuple(map(_opened, items))
 
     def opened(self, task: str, run_id: str) -> Opened | None:
         """See `TicketStore`."""

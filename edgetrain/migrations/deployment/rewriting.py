@@ -6,6 +6,7 @@ bytes, so they have to be renewed with it. A version from a central training als
 a manifest of its own inside.
 """
 
+import hashlib
 import tarfile
 import tempfile
 from collections.abc import Callable, Mapping
@@ -17,7 +18,6 @@ from edgetrain.common.archives import pack, unpack
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import Manifest, ServedPointer, TrainedFile, TrainedModel
 from edgetrain.errors import DataInvalid
-from edgetrain.sdk.data.task_data import compute_sha256
 from edgetrain.server.state.central.coco_files import JSON
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import list_signed_manifests
@@ -25,6 +25,11 @@ from edgetrain.storage.base import ObjectStore, find_record, parse_record
 
 # Returns the signer of manifests. It is called only if a version has signatures.
 GetPublisher = Callable[[], Publisher]
+
+
+def compute_sha256(content: bytes) -> str:
+    """Return a checksum as a manifest has it."""
+    return hashlib.sha256(content).hexdigest()
 
 
 def renew_manifest(

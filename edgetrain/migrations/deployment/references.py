@@ -5,14 +5,38 @@ of a single example, which everybody who gets the version could read. It is repl
 column's histogram.
 """
 
+from collections.abc import Iterator
 from functools import partial
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.drift import Reference
-from edgetrain.models.inference.outliers import renew_ranges
-from edgetrain.sdk.models.rewriting import GetPublisher, pack_archive, read_archive, renew_manifest
+from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.migrations.deployment.rewriting import GetPublisher, pack_archive, read_archive, renew_manifest
+from edgetrain.migrations.deployment.stores import Stores
+from edgetrain.models.inference.outliers import compute_ranges
 from edgetrain.storage.base import ObjectStore, delete_noncurrent, find_record, parse_record
+
+
+def run(stores: Stores, position: str | None) -> Iterator[str]:
+    """Remove the extremes from all versions. No backup is made, because an erasure could not find them there."""
+    publisher = stores.publisher
+    get_publisher = None if publisher is None else lambda: publisher
+    for task, version in list_versions_with_references(stores.models):
+        if (key := keys.model_file(task, version, keys.REFERENCE_FILE)) <= (position or ""):
+            continue
+        try:
+            remove_extremes(stores.models, task, version, get_publisher)
+        except (DataInvalid, ObjectNotFound) as error:
+            stores.warn(
+                f"Version {version} of task {task} may still show its smallest and largest test values: {error}"
+            )
+        yield key
+
+
+def renew_ranges(reference: Reference) -> Reference:
+    """Return a reference with the ranges of its histograms."""
+    return Reference(counts=reference.counts, ranges=compute_ranges(reference.counts))
 
 
 def list_versions_with_references(models: ObjectStore, task: str | None = None) -> list[tuple[str, int]]:

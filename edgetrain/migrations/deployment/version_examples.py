@@ -19,11 +19,10 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import DataInvalid
-from edgetrain.sdk.data.erasure.results import delete_prefix
-from edgetrain.sdk.models.earlier_references import list_versions_with_references, remove_extremes
-from edgetrain.sdk.models.rewriting import GetPublisher, pack_archive, read_archive, renew_manifest
+from edgetrain.migrations.deployment.references import list_versions_with_references, remove_extremes
+from edgetrain.migrations.deployment.rewriting import GetPublisher, pack_archive, read_archive, renew_manifest
 from edgetrain.server.state.central.coco_files import JSON
-from edgetrain.storage.base import ObjectStore, delete_noncurrent, find_record, read_record
+from edgetrain.storage.base import ObjectStore, delete_noncurrent, delete_prefix, find_record, read_record
 
 WITH_EXAMPLES: Final = (keys.GOLDEN_FILE, keys.ARCHIVE_FILE, keys.REFERENCE_FILE)
 REWRITTEN: Final = (*WITH_EXAMPLES, keys.MANIFEST_FILE, keys.SIGNATURE_FILE, keys.PUBLIC_SIGNATURE_FILE)
