@@ -15,6 +15,7 @@ from typing import Any, Final
 from localcloud.durable import KeptRequests, Row, Store
 from localcloud.durable.stopped import ITEM
 from localcloud.errors import StoreUnreadable
+from localcloud.migrations import rename_item
 from localcloud.moto_internals import DynamoType, Item, dynamo_json_dump, dynamodb_backends
 from localcloud.place import ACCOUNT, REGION
 from localcloud.wsgi import Environ, Reply, Request
@@ -105,11 +106,7 @@ class TableKeeper:
                 raise StoreUnreadable(f"the store has items of table {row.owner} and no table of that name")
             attributes = json.loads(row.text)
             _take_in(table, attributes)
-            # Earlier releases rounded a long number in a row's name. Under that name, the row would outlive its item.
-            if row.name != identity_of(row.owner, attributes)[1]:
-                with self._store.together():
-                    self._store.delete(ITEM, row.owner, row.name)
-                    self._keep_item(row.owner, attributes)
+            rename_item(self._store, row, identity_of(row.owner, attributes)[1])
         return len(rows)
 
 

@@ -67,11 +67,7 @@ def description_of(running: RunningCloud) -> dict[str, Any]:
 
 
 def from_description(described: Mapping[str, Any], data_dir: Path) -> RunningCloud:
-    """Parse the description of a cloud.
-
-    A cloud that an older release has started may still be running. Its description lacks the last four fields, so they
-    have to stay optional.
-    """
+    """Parse the description of a cloud. The fields that have a default may be left out."""
     return RunningCloud(
         int(described["pid"]),
         described["endpoint"],

@@ -136,7 +136,6 @@ def store_fleet(cloud: MemoryServices, fleet: Numbering, version: int, counts: C
         device=OWN_KEY, name=OWN_KEY, public_key=public_pem(new_key().public_key()), enrolled_at=YESTERDAY
     )
     share(row_keys.DYNAMO_DEVICES, everyone, enrolled.model_dump_json())
-    cloud.devices.task_devices.catch_up()  # there are no reports of an earlier release
     cloud.table[row_keys.DYNAMO_REPORTS].generated = Generated(
         everyone, lambda number: row_keys.dynamo_report(fleet.make_id(number), fleet.find_task(number)), make_report
     )
@@ -170,7 +169,7 @@ def store_rollout(cloud: MemoryServices, task: str, devices: int, version: int, 
     cloud.table[row_keys.DYNAMO_ROLLOUTS].put(
         task,
         contracts.Rollout(
-            order=signed, percent=50, chosen=devices // 2, halts_at=20, changed_at=YESTERDAY, stages=stages
+            order=signed, ordinal=1, percent=50, chosen=devices // 2, halts_at=20, changed_at=YESTERDAY, stages=stages
         ),
     )
     for one in (version - 1, version):
@@ -267,7 +266,6 @@ def measure_calls(
 def store_deployment(devices: int, tasks: int, days: int) -> MemoryServices:
     """Return services with a fleet, and its tasks' history."""
     cloud = MemoryServices()
-    cloud.watched_runs.index.add_earlier()  # as the first run does; until then a page reads all rows
     store_fleet(cloud, Numbering(devices, tasks), days, make_counts())
     for task in map(name_task, range(tasks)):
         store_versions(cloud, task, days)

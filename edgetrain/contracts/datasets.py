@@ -123,7 +123,7 @@ class DataIndex(Contract):
     and `test` is a sample of them. `labels` are the data's own, if they define any. `examples_per_label`
     counts the training examples in the order of `encoding.labels`; for a detector it counts objects, not images.
     `notes` describe what the reader left out, and `columns` are the names of an example's numbers in tables.
-    Data sets of earlier versions have none of the four. `validation` are a detector's images
+    Each of these is empty if it is unknown. `validation` are a detector's images
     for choosing its score threshold, on which no client trains. Every verdict on this test set repeats its `caveats`.
 
     A data set from which clients were `erased`, or that was deleted, is retired: objects that it names are missing.
@@ -175,7 +175,7 @@ class DataIndex(Contract):
         return {client.key for client in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
 
     #: The client of each row of `test`.
-    #: Empty if the test set belongs to no client, and in data sets of earlier versions.
+    #: Empty if the test set belongs to no client, or if its owners are unknown.
     test_row_owners: Annotated[tuple[str, ...], SINGLE_EXAMPLES] = Field(default=(), exclude_if=lambda names: not names)
     #: Each client's part of `examples_per_label`. Of very many clients, only the largest have an entry.
     labels_by_client: Annotated[dict[str, tuple[int, ...]], SINGLE_EXAMPLES] = Field(
@@ -186,7 +186,7 @@ class DataIndex(Contract):
     def untrained(self) -> tuple[str, ...]:
         """Return the classes without training examples."""
         labels = self.encoding.labels if self.encoding else ()
-        # Data sets of earlier releases have no counts, and then no class is reported.
+        # If the counts are unknown, no class is reported.
         return tuple(name for name, count in zip(labels, self.examples_per_label, strict=False) if not count)
 
     @property

@@ -13,9 +13,9 @@ from typing import Final
 
 from edgetrain.common.application.places import application_dir
 from edgetrain.common.installation import OF_THE_CLOUD, check_versions
-from edgetrain.deployment.backups import back_up_before_start, require_backup
 from edgetrain.deployment.failures import translated_errors
 from edgetrain.errors import CloudDidNotStart, UsageError
+from edgetrain.migrations.folders.data_dir import back_up_before_start, require_backup
 from localcloud import process
 from localcloud.accounts import folders
 from localcloud.found import running_clouds

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.whole_files import replace_file
+from edgetrain.migrations.folders.data_dir import STAMP_TIME
 
-#: An empty file, and the record of its inode's change time, which no program that copies files can set.
+#: An empty file. `STAMP_TIME` records its inode's change time, which no program that copies files can set.
 STAMP = "started"
-STAMP_TIME = "started.time"
 #: Exists from the first start of a copy until the operator deletes it.
 REMINDER: Final = "restored"
 

@@ -1,5 +1,6 @@
 """Run numbered steps that bring stored data to today's format, and continue them after an interruption."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -27,6 +28,11 @@ class Progress:
     step: int = 0
     position: str | None = None
     release: str = __version__
+
+
+def parse_release(release: str) -> tuple[int, ...]:
+    """Return the numbers by which releases are ordered: (0, 10, 1) for `0.10.1`."""
+    return tuple(int(number) for number in re.findall(r"\d+", release)[:3])
 
 
 def find_due[Store](steps: Sequence[Step[Store]], progress: Progress, name: str) -> list[Step[Store]]:

@@ -21,8 +21,8 @@ from localcloud.errors import StoreUnreadable
 FILE: Final = "store.sqlite"
 #: The file with the journal of Step Functions' executions. It is in the same folder, but this module does not open it.
 EXECUTIONS: Final = "executions.sqlite"
-#: Version of the table and its content. A store of a later version is left untouched. Version 1 had other rows for keys
-#: and user pools (`localcloud/first_format.py`), and version 2 stored each of moto's back ends in one row.
+#: Version of the table and its content. A store of a later version is left untouched.
+#: `localcloud/migrations.py` reads the rows of the other versions.
 VERSION: Final = 3
 SCHEMA: Final = """
 create table rows (
@@ -111,7 +111,6 @@ class Store:
             database.execute("pragma journal_mode = wal")
             # A commit then returns only once the log is on disk.
             database.execute("pragma synchronous = full")
-            # Earlier versions have the same table. Their rows are converted by the modules that read them.
             if version < VERSION:
                 schema = SCHEMA if version == 0 else ""
                 database.executescript(f"begin; {schema} pragma user_version = {VERSION}; commit;")

@@ -46,8 +46,6 @@ class ContentStore:
             for path in folder.iterdir():
                 with suppress(FileNotFoundError):  # another process has finished or removed it
                     self._sweep(path)
-        with suppress(FileNotFoundError):
-            self._sweep(root / "bytecode")  # only earlier releases wrote this folder
         self._locks: dict[Path, threading.Lock] = {}
         self._guard = threading.Lock()
 

@@ -24,7 +24,7 @@ from typing import Any, Final
 from localcloud.durable import Row, Store
 from localcloud.durable.records import NotKept
 from localcloud.errors import StoreUnreadable
-from localcloud.first_format import read_first_format
+from localcloud.migrations import read_first_format
 from localcloud.moto_keeping.backends import aws_policies, backend_of, backends, reset, service_of
 from localcloud.moto_keeping.bodies import Bodies
 from localcloud.moto_keeping.kept_backend import BACKEND, PART, Change, KeptBackend
@@ -166,7 +166,7 @@ class MotoKeeper:
         else:
             self._forget(others)
         self._read(data)
-        self._convert_first_format()
+        self._take_in_migrated()
 
     def _read(self, rows: list[Row]) -> None:
         """Restore the back ends of these rows. Raises `StoreUnreadable`."""
@@ -196,19 +196,17 @@ class MotoKeeper:
             if row.kind == BACKEND:
                 reset(row.owner)
 
-    def _convert_first_format(self) -> None:
-        """Convert keys and user pools from the format of earlier versions."""
+    def _take_in_migrated(self) -> None:
+        """Save the keys and user pools that `localcloud.migrations` reads, in place of the rows that it returns."""
         for service in DATA:  # requests must not find fields that are not tracked yet
             backend_of(f"{service}/{REGION}")
-        # Reading adds the old rows' records to moto's back ends. They are then saved in the current format, in the same
-        # transaction that deletes the old rows.
-        older = list(read_first_format(self._store))
+        replaced = list(read_first_format(self._store))
         changes = self._changes(DATA)
         with self._store.together():
             self._apply(changes)
-            for row in older:
+            for row in replaced:
                 self._store.delete(*row[:3])
-        self.restored |= DATA if older else frozenset()
+        self.restored |= DATA if replaced else frozenset()
         self._settle()
 
     def find_record(self, kind: str, physical_id: str) -> Any:

@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from localcloud.stepfunctions.failures import JournalUnreadable
 from localcloud.stepfunctions.places import Place
-from localcloud.stepfunctions.tables import ADDED, SCHEMA, VERSION, ActivityRow, ExecutionRow, MapRunRow
+from localcloud.stepfunctions.tables import ACTIVITIES, SCHEMA, VERSION, ActivityRow, ExecutionRow, MapRunRow
 
 _INSERTS: Final = {
     "executions": f"insert into executions values ({', '.join('?' * len(fields(ExecutionRow)))})",  # noqa: S608 - no value in it
@@ -71,8 +71,7 @@ class Journal:
             raise JournalUnreadable(f"{path} has version {version} of the journal's tables, expected {VERSION}")
         if version == 0:
             self._database.executescript(f"begin; {SCHEMA} pragma user_version = {VERSION}; commit;")
-        # This creates the tables that an older journal of the same version may lack.
-        self._database.executescript(ADDED)
+        self._database.executescript(ACTIVITIES)
         self._rows: dict[str, list[tuple[Any, ...]]] = {name: [] for name in _INSERTS}
         # In write order: an execution may end and be redriven within one batch.
         self._updates: dict[str, list[tuple[Any, ...]]] = {

@@ -87,8 +87,8 @@ create table places (
 ) without rowid;
 create index map_runs_of_execution on map_runs (execution_arn);
 """
-#: Tables that older journals of this version may lack. They are created when a journal is opened.
-ADDED: Final = """
+#: This table is created whenever a journal is opened, unless it exists.
+ACTIVITIES: Final = """
 create table if not exists activities (arn text primary key, created real not null) without rowid;
 """
 

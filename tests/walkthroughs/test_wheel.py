@@ -175,11 +175,6 @@ def test_the_demonstration(installation: Installation) -> None:
     assert [path.name for path in (installation.folder / "work").iterdir()] == ["build"]
 
 
-def test_the_doctor_has_the_steps_of_an_upgrade(installation: Installation) -> None:
-    program = "from edgetrain.sdk.releases.steps import list_steps; print(list_steps('0.1')[-1].text)"
-    assert "replayed requests" in installation.run("python", "-c", program)
-
-
 def test_a_users_keras_models(installation: Installation) -> None:
     masked, tuned = map(float, installation.run("python", "-c", MODELS).split())
     assert (masked, tuned > 0.9) == (1, True)

@@ -148,7 +148,7 @@ def make_plan(
     is_new = "DataBucket" not in outputs
     if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
         raise UsageError(
-            "release 0.6 or an earlier one made this deployment, and did not record its settings: "
+            "this deployment has not recorded its settings: "
             "read docs/upgrading.md, repeat every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
     settings = {**choose_kept(last, given, PROTECTIVE if reset else None), **given}

@@ -48,8 +48,8 @@ def compute_place(order: RolloutOrder, device: str) -> int:
 
 
 def get_selection(rollout: Rollout) -> Selection:
-    """Return a roll-out's selection. One to all devices stores none."""
-    return rollout.selection or Selection(below=PLACES)
+    """Return a roll-out's selection. One to all devices has only its percentage."""
+    return rollout.selection or Selection(below=PLACES * rollout.percent // 100)
 
 
 def make_selector(rollout: Rollout) -> Callable[[str], bool]:

@@ -10,11 +10,23 @@ from edgetrain.contracts.schedules import Attempt
 from edgetrain.migrations.deployment.stored_rows import Json, list_tasks, rewrite
 from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.server.state.attempts import TaskTotals, Totals
+from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.rows import TableRows
 
 
 def renew_schedules(stores: Stores, _position: str | None) -> None:
     """Move the yardsticks of 0.8 from the schedules to their versions, and drop an input that 0.7 stored in vain."""
+    move_yardsticks(stores.rows, stores.models)
+
+    def drop_input(schedule: Json) -> None:
+        if schedule["purpose"] == "evaluate":  # whose runs refuse it
+            schedule["input"].pop("accept_interface_change", None)
+
+    rewrite(stores.rows, row_keys.DYNAMO_SCHEDULES, drop_input)
+
+
+def move_yardsticks(rows: TableRows, models: ObjectStore) -> None:
+    """Store each schedule's yardsticks with their versions, and remove them from its row, which can then be read."""
 
     def renew(schedule: Json) -> None:
         yardsticks = schedule.pop("yardsticks", {})
@@ -24,11 +36,9 @@ def renew_schedules(stores: Stores, _position: str | None) -> None:
                 yardsticks.setdefault(str(attempt["version"]), yardstick)
         for version, yardstick in yardsticks.items():
             key = keys.model_file(schedule["task"], int(version), keys.YARDSTICK_FILE)
-            stores.models.put_once(key, json.dumps(yardstick).encode())
-        if schedule["purpose"] == "evaluate":  # whose runs refuse this input
-            schedule["input"].pop("accept_interface_change", None)
+            models.put_once(key, json.dumps(yardstick).encode())
 
-    rewrite(stores.rows, row_keys.DYNAMO_SCHEDULES, renew)
+    rewrite(rows, row_keys.DYNAMO_SCHEDULES, renew)
 
 
 def add_up_attempts(stores: Stores, position: str | None) -> Iterator[str]:

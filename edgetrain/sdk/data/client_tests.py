@@ -51,7 +51,7 @@ class _Parts:
     kept_examples: int
     tested: bytes
     tested_examples: int
-    #: Number of training examples by label; empty for data sets of earlier releases.
+    #: Number of training examples by label; empty if they are unknown.
     counts: Counts
     #: Number of test examples on which an earlier model has trained.
     trained: int

@@ -113,7 +113,7 @@ def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
     if execution is not None and execution.status == "RUNNING":
         federation.executions.stop(execution.arn, "the check has ended")
     # The run has entries in the index of runs, and its own row.
-    StoredRunIndex(rows, federation.state_table.runs).remove_only_run(name)
+    StoredRunIndex(rows).remove_only_run(name)
     rows.delete(row_keys.DYNAMO_RUNS, name)
     # The state table has a partition for each client, one for the only round, and one for the task's versions.
     clients = [row_keys.dynamo_client(name, format_client_id(number)) for number in range(CLIENTS)]

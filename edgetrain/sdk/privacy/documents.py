@@ -30,8 +30,7 @@ class PrivateRun(Document):
     )
     is_earlier: bool = Field(
         description=(
-            "True if an earlier version began the run. "
-            "It has published more than its epsilon covers (docs/upgrading.md)."
+            "True if the run has not recorded its clients. It has published more than its epsilon covers (SECURITY.md)."
         )
     )
 

@@ -4,7 +4,6 @@ A deployment's *release* is the version of Edgetrain that has deployed it, which
 stack's output has its number, and the state table has the progress of the migration for each *part* (`MigrationRow`).
 """
 
-import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -15,6 +14,7 @@ from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.failures import translated_errors
 from edgetrain.deployment.naming import RELEASE_OUTPUT
 from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS, UNNUMBERED_RELEASES
+from edgetrain.migrations.steps import parse_release
 from edgetrain.sdk.cloud.outputs import list_parts, stack_names
 from edgetrain.sdk.documents import DeployedRelease, UpgradeStep
 from edgetrain.storage.rows import BODY, TableRows
@@ -26,11 +26,6 @@ if TYPE_CHECKING:
 #: The topics of an `UpgradeStep`: one that the migration has yet to take, and one that it has left to a person.
 DUE: Final = "Migration"
 LEFT: Final = "By hand"
-
-
-def parse_release(release: str) -> tuple[int, ...]:
-    """Return the numbers by which releases are ordered: (0, 10, 1) for `0.10.1`."""
-    return tuple(int(number) for number in re.findall(r"\d+", release)[:3])
 
 
 def is_newer(release: DeployedRelease) -> bool:

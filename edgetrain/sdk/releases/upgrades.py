@@ -6,12 +6,14 @@ from uuid import uuid4
 from edgetrain import __version__
 from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import MigrationRow
-from edgetrain.deployment.backups import find_data_dir, require_backup
+from edgetrain.deployment.backups import find_data_dir
+from edgetrain.deployment.failures import translated_errors
 from edgetrain.deployment.naming import FORMAT_OUTPUTS, RELEASE_OUTPUT
 from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment import running
 from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
 from edgetrain.migrations.deployment.stores import Stores
+from edgetrain.migrations.folders.data_dir import require_backup
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import list_parts, read_outputs, read_stacks
 from edgetrain.sdk.doctor.release import PAGE, describe_release
@@ -39,7 +41,8 @@ def plan_upgrade(connection: Connection) -> str | None:
             f"install {release.oldest} or later"
         )
     if (data_dir := find_data_dir(connection.endpoint)) is not None:
-        require_backup(data_dir)
+        with translated_errors():
+            require_backup(data_dir)
     return f"from {describe_release(release)} to {__version__}; see {PAGE}"
 
 
@@ -59,9 +62,9 @@ def finish_upgrade(connection: Connection, say: Callable[[str], None]) -> None:
             s3 = connection.client("s3")
             data, runs, models = (S3ObjectStore(s3, outputs[f"{name}Bucket"]) for name in ("Data", "Runs", "Models"))
             key = outputs.get("PublisherKeyId")
-            publisher = Publisher(connection.client("kms"), key) if key else None
+            stores = Stores(rows, data, runs, models, Publisher(connection.client("kms"), key) if key else None, say)
             request = uuid4().hex
             running.begin(rows, part, STEPS, request, is_afresh=False)
-            running.advance(Stores(rows, data, runs, models, publisher, say), part, STEPS, request)
+            running.advance(stores, part, STEPS, request)
     for warning in dict.fromkeys(one for row in rows.all(DYNAMO_MIGRATION, MigrationRow) for one in row.warnings):
         say(warning)

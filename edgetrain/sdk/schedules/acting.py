@@ -14,7 +14,10 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule, format_time
+from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT
+from edgetrain.migrations.deployment.schedules import move_yardsticks
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require_format
 from edgetrain.sdk.cloud.ticks import invoke_tick
@@ -53,6 +56,9 @@ def pause_schedules(connection: Connection) -> None:
         mark_restore(S3ObjectStore(connection.client("s3"), bucket), datetime.now(UTC))
     if (table := outputs.get("LedgerTable")) is not None:
         store = ScheduleStore(TableRows(connection.client("dynamodb"), table))
+        if outputs.get(FORMAT_OUTPUTS["rounds"]) != str(FORMAT) and bucket is not None:
+            # The pause cannot wait for the deployment that migrates the rest.
+            move_yardsticks(store.rows, S3ObjectStore(connection.client("s3"), bucket))
         for schedule in store.schedules():
             update_attention(store, MonitoringStore(store.rows), store.set_paused(schedule, datetime.now(UTC)))
 

@@ -114,6 +114,13 @@ class MemoryTable:
         is_cut = len(names) == asked.get("Limit")
         return {"Items": [found[name] for name in names], **({"LastEvaluatedKey": {}} if is_cut else {})}
 
+    def batch_write_item(self, **asked: Any) -> dict[str, Any]:
+        (requests,) = asked["RequestItems"].values()
+        assert 1 <= len(requests) <= 25
+        for request in requests:
+            self.put_item(**request["PutRequest"])
+        return {"UnprocessedItems": {}}
+
     def batch_get_item(self, **asked: Any) -> dict[str, Any]:
         ((table, wanted),) = asked["RequestItems"].items()
         found = (self.get_item(Key=key, ConsistentRead=True) for key in wanted["Keys"])

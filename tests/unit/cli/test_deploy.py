@@ -125,14 +125,12 @@ def test_it_names_account_region_and_price_and_needs_an_answer(edgetrain_, world
     assert "about 2.15 dollars a month" in outcome.stdout
 
 
-def test_an_upgrade_is_named_before_the_question_and_recorded_before_the_stacks_change(edgetrain_, world, monkeypatch):
-    upgrade = SimpleNamespace(description="from 0.5", record=lambda: world.calls.append("record"))
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: upgrade)
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.finish_upgrade", lambda _: world.calls.append("finish"))
+def test_an_upgrade_is_named_before_the_question(edgetrain_, world, monkeypatch):
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: "from 0.5")
     assert "Upgrade:       from 0.5" in edgetrain_("deploy").stdout
     assert world.calls == []
     assert edgetrain_("deploy", "--yes").code == 0
-    assert world.calls == ["synth", "record", "deploy", "setup", "finish"]
+    assert world.calls == ["synth", "deploy", "setup"]
 
 
 def test_it_bootstraps_only_if_needed_and_prints_its_commands(edgetrain_, world):

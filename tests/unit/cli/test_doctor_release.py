@@ -1,42 +1,39 @@
-"""The doctor names the release of a deployment, before and after an upgrade."""
+"""The doctor names the release of a deployment, and says whether its data are migrated."""
 
 import json
 import os
 import sqlite3
 from contextlib import closing
-from types import SimpleNamespace
 
 import pytest
-from botocore.exceptions import ClientError
 
 from edgetrain import __version__
 from edgetrain.cli.doctor import machine, releases
-from edgetrain.common.row_keys import DYNAMO_FLEETS_PROGRESS, DYNAMO_PRIVACY, DYNAMO_UPGRADE
-from edgetrain.contracts import PrivacyBudget, RunShare
-from edgetrain.contracts.upgrades import Upgrade
-from edgetrain.errors import UsageError
-from edgetrain.sdk.releases.evidence import MARKS, identify_by_templates
-from edgetrain.sdk.releases.reading import REQUIRED_STACKS
+from edgetrain.common.row_keys import DYNAMO_MIGRATION
+from edgetrain.contracts.migration import MigrationRow
+from edgetrain.errors import DataInvalid, NotDeployed, UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
+from edgetrain.sdk.cloud.outputs import require_format
 from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
-from edgetrain.server.state.fleet.private_rounds import PrivateRounds
-from edgetrain.storage.rows import TableRows, row_item
+from edgetrain.storage.rows import row_item
 from localcloud.durable import Row, Store
-from tests.helpers.releases import read_released_file
+from tests.helpers.fakes.devices import MemoryTable
+from tests.helpers.fakes.migration import migrate
+from tests.helpers.fakes.stores import MemoryStore
 
 OUTPUTS = {"LedgerTable": "table", "StateMachineArn": "machine"}
-TEMPLATE_OF_0_3 = "SealRound NoiseRoleArn ClientMemorySize"
+TODAY = {"Release": __version__, "RoundsFormat": str(FORMAT)}
 
 
-class Account:
-    """A connection to the user's own stack and its state table. Without a `template`, reading it is denied."""
+class Account(MemoryTable):
+    """A connection to the user's own stack and its state table."""
 
     stack = "Mine"
     endpoint = None
 
-    def __init__(self, template=None, **outputs):
-        self.template = template
+    def __init__(self, **outputs):
+        super().__init__()
         self.outputs = OUTPUTS | outputs
-        self.stored = {}
 
     def client(self, service):
         return self
@@ -45,76 +42,48 @@ class Account:
         outputs = [{"OutputKey": f"Edgetrain{name}", "OutputValue": value} for name, value in self.outputs.items()]
         return {"Stacks": [{"StackName": self.stack, "StackStatus": "UPDATE_COMPLETE", "Outputs": outputs}]}
 
-    def get_template(self, **asked):
-        assert asked == {"StackName": self.stack}
-        if self.template is None:
-            raise ClientError({"Error": {"Code": "AccessDenied"}}, "GetTemplate")
-        return {"TemplateBody": {"Resources": self.template}}
 
-    def put_item(self, **asked):
-        item = asked["Item"]
-        self.stored[item["PK"]["S"], item["SK"]["S"]] = {"Item": item}
-
-    def get_item(self, **asked):
-        return self.stored.get((asked["Key"]["PK"]["S"], asked["Key"]["SK"]["S"]), {})
-
-    def query(self, **_):
-        return {"Items": []}
-
-    def get_paginator(self, _):
-        return SimpleNamespace(paginate=self.paginate)
-
-    def paginate(self, **asked):
-        values = [value["S"] for value in asked["ExpressionAttributeValues"].values()]
-        return [{"Items": [row["Item"] for (partition, _), row in self.stored.items() if partition in values]}]
-
-
-def store_stack(folder, outputs, template="", upgrade=None):
+def store_stack(folder, outputs, progress=None):
     listed = [{"key": name, "value": value} for name, value in outputs.items()]
-    stack = {"name": "EdgetrainFederated", "template": template, "outputs": listed}
+    stack = {"name": "EdgetrainFederated", "template": "", "outputs": listed}
     store = Store(folder)
     store.put(Row("stack", "", "first", json.dumps(stack)))
-    if upgrade is not None:
-        key = json.dumps([["S", part] for part in DYNAMO_UPGRADE])
-        store.put(Row("item", "table", key, json.dumps(row_item(*DYNAMO_UPGRADE, upgrade))))
+    if progress is not None:
+        key = (DYNAMO_MIGRATION, "rounds")
+        store.put(Row("item", "table", json.dumps([["S", part] for part in key]), json.dumps(row_item(*key, progress))))
     store.close()
 
 
-@pytest.mark.parametrize("release", MARKS)
-def test_each_unnumbered_release_is_recognised_by_its_own_templates(release):
-    paths = [f"tests/infrastructure/snapshots/{stack}.json" for stack in REQUIRED_STACKS]
-    found = identify_by_templates("".join(read_released_file(release, path) for path in paths))
-    assert (found.oldest, found.newest, found.is_recorded) == (release, release, False)
-    assert {step.release for step in found.steps} & MARKS.keys() == {later for later in MARKS if later >= release}
-
-
-@pytest.mark.parametrize(
-    ("template", "oldest", "newest"), [(None, "0.1", "0.6"), ("SealRound NoiseRoleArn PromoteResult", "0.2", "0.4")]
-)
-def test_unreadable_or_edited_templates_give_a_range_with_all_its_steps(template, oldest, newest):
-    (finding,) = releases.check_cloud(Account(template))
-    assert f"between {oldest} and {newest}" in finding.found
-    assert f'to "From {oldest}"' in finding.do
-
-
-def test_the_steps_outlast_the_upgrade_and_the_warning_does_not():
-    account = Account(TEMPLATE_OF_0_3)
-    plan_upgrade(account).record()
+def test_the_doctor_warns_until_each_deployed_stack_is_migrated():
+    account = Account(ApiUrl="url")
+    assert plan_upgrade(account).startswith(f"from a release between 0.1 and 0.6 to {__version__}")
     (before,) = releases.check_cloud(account)
-    assert (before.level, before.release.oldest) == ("warn", "0.3")
-    account.outputs["Release"] = __version__
+    assert (before.level, len(before.release.steps)) == ("warn", len(STEPS))
+    account.outputs |= TODAY
+    migrate(account, part="rounds")
     assert plan_upgrade(account) is None
     (halfway,) = releases.check_cloud(account)
-    assert (halfway.level, halfway.found) == ("warn", f"{__version__}, but the upgrade from 0.3 has not finished")
-    share = RunShare(run_id="earlier", rounds=3, noise_multiplier=1, sampling_probability=1, clients="devices")
-    budget = PrivacyBudget(task="toy", runs=(share,))
-    account.put_item(Item=row_item(DYNAMO_PRIVACY, "toy", budget))
-    finish_upgrade(account)
-    assert PrivateRounds(TableRows(account, "table")).read(budget) == [{}]  # no device took part
-    assert '"is_complete":true' in account.stored[DYNAMO_FLEETS_PROGRESS]["Item"]["body"]["S"]
+    assert (halfway.level, halfway.found) == ("warn", f"{__version__}, but the migration of its data has not finished")
+    migrate(account, part="api")
     (after,) = releases.check_cloud(account)
-    assert (after.level, after.release.upgraded_from) == ("ok", "0.3")
-    assert after.release.steps == before.release.steps
+    assert (after.level, after.release.steps, after.release.is_upgrade_unfinished) == ("ok", (), False)
+
+
+def test_setup_migrates_a_restored_table_but_not_for_a_stack_that_is_not_upgraded(monkeypatch):
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.S3ObjectStore", lambda *_: MemoryStore())
+    account = Account(ApiUrl="url", DataBucket="data", RunsBucket="runs", ModelsBucket="models", **TODAY)
+    finish_upgrade(account, print)
+    assert [*account.rows[DYNAMO_MIGRATION]] == ["rounds"]
+    del account.outputs["ApiUrl"]
+    assert [finding.level for finding in releases.check_cloud(account)] == ["ok"]
+
+
+def test_commands_on_devices_need_todays_format_in_all_stacks():
+    require_format(OUTPUTS | TODAY)
+    with pytest.raises(NotDeployed, match="not migrated"):
+        require_format(OUTPUTS | TODAY | {"ApiUrl": "url"})
+    with pytest.raises(DataInvalid, match=r"install 99\.0\.0 or later"):
+        require_format(OUTPUTS | {"Release": "99.0.0", "RoundsFormat": str(FORMAT + 1)})
 
 
 def test_a_cloud_that_the_earlier_release_has_started_is_not_upgraded_without_a_backup(monkeypatch, tmp_path):
@@ -130,44 +99,39 @@ def test_a_newer_deployment_gets_a_warning_and_is_not_downgraded():
     account = Account(Release=newer)
     (finding,) = releases.check_cloud(account)
     assert (finding.level, finding.found) == ("warn", f"{newer}, newer than the installed {__version__}")
-    assert finding.release.steps == ()
     with pytest.raises(UsageError, match=f"install {newer} or later"):
         plan_upgrade(account)
 
 
-def test_up_records_an_upgrade_before_it_deploys(edgetrain_, deployment, monkeypatch):
-    upgrade = SimpleNamespace(description="from 0.3", record=lambda: deployment.events.append("record"))
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: upgrade)
-    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.finish_upgrade", lambda _: deployment.events.append("finish"))
+def test_up_names_an_upgrade_and_reports_on_it_after_the_deployment(edgetrain_, deployment, monkeypatch):
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: "from 0.3")
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.finish_upgrade", lambda *_: deployment.events.append("finish"))
     assert "Upgrading from 0.3." in edgetrain_("up", "--detach", "--no-web").stderr
     steps = [event.split()[0] for event in deployment.events]
-    assert steps.index("record") < steps.index("deploy") < steps.index("finish")
+    assert steps.index("deploy") < steps.index("finish")
 
 
 def test_a_stopped_data_directory_in_text_and_json(edgetrain_, tmp_path, monkeypatch):
     monkeypatch.setattr(machine, "of_every_target", list)
     monkeypatch.setattr(machine, "of_the_embedded_cloud", lambda *_: [])
     folder = tmp_path / "what? #1"
-    store_stack(folder, OUTPUTS, TEMPLATE_OF_0_3)
+    store_stack(folder, OUTPUTS | {"Release": "0.7.0"})
     doctor = ("doctor", "--data-dir", str(folder))
     brief = edgetrain_(*doctor)
     assert (brief.code, len(brief.stdout.splitlines())) == (0, 2)
-    assert brief.stdout.startswith("warn  release: 0.3 (judging by its templates), older than")
+    assert brief.stdout.startswith("warn  release: 0.7.0, older than")
     printed = edgetrain_(*doctor, "--verbose").stdout
     steps = edgetrain_(*doctor, "--json").document["release"]["steps"]
-    assert steps[-1]["release"] == "0.3"
+    assert steps[-1]["release"] == "0.7.0"
     assert all(step["text"] in printed for step in steps)
-    assert "](" not in printed
-    assert "`ExecStart` (docs/tutorials/raspberry_pi.md)" in printed
     assert [path.name for path in folder.iterdir()] == ["store.sqlite"]
 
 
-@pytest.mark.parametrize(("after", "upgraded_from"), [(__version__, "0.5"), ("99.0.0", None)])
-def test_only_an_upgrade_that_has_arrived_counts(tmp_path, after, upgraded_from):
-    upgrade = Upgrade(before="0.5", after=after, is_finished=True)
-    store_stack(tmp_path, OUTPUTS | {"Release": __version__}, upgrade=upgrade)
+def test_what_the_migration_has_left_is_a_warning(tmp_path):
+    progress = MigrationRow(step=FORMAT, is_finished=True, release=__version__, warnings=("Version 1 is damaged.",))
+    store_stack(tmp_path, OUTPUTS | TODAY, progress)
     (finding,) = releases.check_data_dir(tmp_path)
-    assert (finding.level, finding.release.upgraded_from) == ("ok", upgraded_from)
+    assert (finding.level, finding.do) == ("warn", "Version 1 is damaged.")
 
 
 def test_without_evidence_it_does_not_guess(tmp_path):
@@ -197,7 +161,7 @@ def test_a_lost_file_is_a_failure(tmp_path, lost, words):
 
 @pytest.mark.parametrize("name", ["store.sqlite", "executions.sqlite"])
 def test_damage_in_any_page_of_a_database_is_a_failure(tmp_path, name):
-    store_stack(tmp_path, OUTPUTS, TEMPLATE_OF_0_3)
+    store_stack(tmp_path, OUTPUTS)
     with closing(sqlite3.connect(tmp_path / name)) as database:
         database.executescript("create table other (text); insert into other values (zeroblob(50000));")
     assert [finding.level for finding in releases.check_data_dir(tmp_path)] == ["warn"]

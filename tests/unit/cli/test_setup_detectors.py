@@ -38,7 +38,7 @@ def shared(federation, endpoint, monkeypatch):
         monkeypatch.setattr(module, "connect", lambda _connection: made)
     monkeypatch.setattr(Connection, "client", lambda _self, name: clients[name])
     monkeypatch.setattr("edgetrain.limits.POINTER_SECONDS", 0)
-    monkeypatch.setattr(setup, "upgrade_versions", lambda *_: None)
+    monkeypatch.setattr(setup, "finish_upgrade", lambda *_: None)
     monkeypatch.setattr(setup, "import_sample", lambda *_: False)
     monkeypatch.setattr(setup, "read_stacks", lambda _connection: ({}, {}))
     monkeypatch.setattr(objects, "pretrained_files", lambda: {keys.MODEL_FILE: b"small", keys.DETECTOR_FILE: b"{}"})

@@ -15,9 +15,10 @@ import pytest
 from edgetrain import __version__
 from edgetrain.common.whole_files import write_files
 from edgetrain.deployment import backups, process
-from edgetrain.deployment.backups import back_up_before_start, delete_backups, find_backups, require_backup
+from edgetrain.deployment.backups import delete_backups, find_backups
 from edgetrain.deployment.restored_copies import STAMP_TIME
 from edgetrain.errors import UsageError
+from edgetrain.migrations.folders.data_dir import back_up_before_start, require_backup
 from localcloud.durable import Row, Store
 
 BODY = f"objects/ab/{'ab' * 32}"
@@ -25,7 +26,7 @@ SITE = "accounts/111122223333"
 FILES = {BODY: b"a", f"{SITE}/{BODY}": b"b", f"{SITE}/account.json": b"{}", "key": b"c", "objects/last_start": b"1"}
 KILLED_WHILE_COPYING = """
 import os, pathlib, shutil, sys
-from edgetrain.deployment.backups import back_up_before_start
+from edgetrain.migrations.folders.data_dir import back_up_before_start
 shutil.copy2 = lambda *_: os.kill(os.getpid(), 9)
 back_up_before_start(pathlib.Path(sys.argv[1]), print).__enter__()
 """

@@ -93,8 +93,7 @@ def erase_client(
     if federation.devices is not None:
         published = (manifest.version for manifest in list_models(federation, task, with_deleted=True))
         federation.devices.monitoring.erase(client, task, published)
-    # A stray file is one that an earlier release has put into the archive of a task's sources, although the task does
-    # not need it. All of them are removed, because nothing records which client's data led to one.
+    # All stray files are removed from the task's archives, because nothing records which client's data led to one.
     strays = remove_stray_files(federation.models, task)
     current = find_index(federation.data, task)
     return ErasedDocument(
@@ -160,7 +159,7 @@ def _list_rounds(
 def _has_values(runs: ObjectStore, run_id: str) -> bool:
     """Return whether a run still has models of rounds that can contain the values of single examples.
 
-    That is so for trees that earlier releases have grown without a `min_group`. The erasure only reports such runs.
+    That is so for trees that were grown without a `min_group`. The erasure only reports such runs.
     """
     run = find_record(runs, keys.run_record(run_id), RunRecord)
     if run is None or not run.exposes_values:
@@ -182,8 +181,8 @@ def _check_known(federation: Federation, task: str, client: str) -> None:
         or _has_counts(federation, task, client)
         or (federation.feedback is not None and federation.feedback.list_sent_by(task, client))
     ):
-        # An import derives a valid id from a name that is not one. That id is only suggested, and not erased: in data
-        # of earlier releases it may be another client's.
+        # An import derives a valid id from a name that is not one. That id is only suggested, and not erased, because
+        # it may be another client's.
         hint = "" if is_id(client) else f" (an import gives this name the id {client_id(client)})"
         raise DataNotFound(
             f"task {task!r} has no client {client!r}{hint}: expected a name that `edgetrain data import` listed, "

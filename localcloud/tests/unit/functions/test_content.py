@@ -169,8 +169,6 @@ def test_what_was_left_half_done_or_forgotten_is_swept(tmp_path: Path) -> None:
     ContentStore(tmp_path)
     now = time.time()
     ages = {".begun": 60, ".left": 2 * HALF_DONE_SECONDS, "used": KEPT_SECONDS / 2, "forgotten": 2 * KEPT_SECONDS}
-    (tmp_path / "bytecode").mkdir()
-    os.utime(tmp_path / "bytecode", (0, 0))
     for name, age in ages.items():
         (tmp_path / "code" / name).mkdir()
         os.utime(tmp_path / "code" / name, (now - age, now - age))
@@ -178,7 +176,6 @@ def test_what_was_left_half_done_or_forgotten_is_swept(tmp_path: Path) -> None:
     ContentStore(tmp_path)
 
     assert {path.name for path in (tmp_path / "code").iterdir()} == {".begun", "used"}
-    assert not (tmp_path / "bytecode").exists(), "earlier versions had this cache"
 
 
 def test_what_another_process_takes_away_meanwhile_is_no_failure(tmp_path: Path) -> None:

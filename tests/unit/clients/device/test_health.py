@@ -247,6 +247,7 @@ def test_earlier_rows_show_a_device_that_stays_behind():
     order = '{"kind":"rollout","task":"a","sequence":2,"version":2,"previous":1,"ordered_at":""}'
     rollout = Rollout(
         order={"body": order, "signature": "AA"},
+        ordinal=1,
         percent=100,
         chosen=1,
         halts_at=1,

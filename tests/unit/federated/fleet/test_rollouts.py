@@ -20,7 +20,7 @@ def order(sequence: int = 1, previous: int | None = 1) -> RolloutOrder:
 def chosen(percent: int, sequence: int = 1) -> set[str]:
     """Return the devices of a roll-out that has only a percentage, as earlier releases have stored it."""
     signed = Signed(body=order(sequence).model_dump_json(), signature="AA==")
-    rollout = Rollout(order=signed, percent=percent, chosen=1, halts_at=1, changed_at="now")
+    rollout = Rollout(order=signed, ordinal=1, percent=percent, chosen=1, halts_at=1, changed_at="now")
     return {device for device in FLEET if version_for(rollout, device) == 2}
 
 
@@ -45,7 +45,7 @@ def test_each_roll_out_begins_with_others():
 ])  # fmt: skip
 def test_what_a_device_runs(previous, percent, state, version):
     signed = Signed(body=order(previous=previous).model_dump_json(), signature="AA==")
-    rollout = Rollout(order=signed, percent=percent, state=state, chosen=1, halts_at=1, changed_at="now")
+    rollout = Rollout(order=signed, ordinal=1, percent=percent, state=state, chosen=1, halts_at=1, changed_at="now")
     assert version_for(rollout, "device1") == version
 
 
@@ -84,7 +84,9 @@ NOW = datetime(2026, 12, 10, tzinfo=UTC)
 def test_a_stalled_roll_out(days, percent, state, runs, failed, stalled):
     signed = Signed(body=order().model_dump_json(), signature="AA==")
     changed_at = (NOW - timedelta(days=days)).isoformat(timespec="seconds")
-    rollout = Rollout(order=signed, percent=percent, state=state, chosen=1, halts_at=1, changed_at=changed_at)
+    rollout = Rollout(
+        order=signed, ordinal=1, percent=percent, state=state, chosen=1, halts_at=1, changed_at=changed_at
+    )
     other = min({*FLEET} - chosen(1))
     failure = VersionFailure(version=2, sequence=1, reason="it finds nothing") if failed else None
     report = DeviceReport(

@@ -18,7 +18,6 @@ class Started(Fleet):
 
     def start(self, size):
         self.ids = []
-        self.record.catch_up()
         self.roll_out(1)
         self.second = self.publish(2)
         self.add(size)

@@ -5,7 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.queue import Sighting
@@ -43,6 +42,7 @@ from edgetrain.storage.rows import row_item
 from tests.helpers.api.console import JOINED, Console
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.images import jpeg
+from tests.helpers.fakes.migration import migrate
 
 REPORT = DeviceReport(task="objects", version=2, pictures=5, errors=0, queued=0, dropped=0, software="0.9")
 LARGE = 100_000
@@ -197,20 +197,14 @@ class Copies(dict):
         return self[sort] if sort in self else None
 
 
-def test_devices_of_an_earlier_version_are_indexed_a_part_at_a_time(
-    console: Console, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(limits, "NAMES_AT_ONCE", 3)
+def test_devices_of_an_earlier_version_are_listed_and_keep_their_names(console: Console) -> None:
     for number in range(7):
         row = DeviceRow(
             device=f"id{number}", name=f"old-{number}", public_key="key", enrolled_at=JOINED, is_site=number == 6
         )
         console.cloud.table.put_item(Item=row_item(row_keys.DYNAMO_DEVICES, row.device, row))
-    assert console.ask("POST", "/devices", {"name": "old-5"}).error == "name_taken", "it is known before it is indexed"
-    pages = [console.ask("GET", "/devices").json]
-    console.add_device("new", "id00")
-    pages += [console.ask("GET", "/devices").json for _ in range(2)]
-    assert [(len(page["devices"]), page["is_complete"]) for page in pages] == [(3, False), (7, False), (7, True)]
+    migrate(console.cloud.table)
+    assert names(console) == [f"old-{number}" for number in range(6)]
     assert console.ask("POST", "/devices", {"name": "old-5"}).error == "name_taken"
 
 

@@ -21,6 +21,7 @@ from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.devices import API, Deployment
 from tests.helpers.fakes.federation import PlayedRun
+from tests.helpers.fakes.migration import migrate
 
 LINEAGE = {"run_id": "monday", "sites": "cleveland,zurich"}
 WEB = "edgetrain/detect edgetrain/contribute"
@@ -106,27 +107,24 @@ def test_a_device_gets_a_signed_manifest_without_them() -> None:
 @pytest.mark.parametrize("is_previous", [False, True])
 def test_a_roll_out_of_an_earlier_release_is_signed_again(is_previous: bool) -> None:
     cloud = Deployment()
-    said = []
     cloud.roll_out(1, lineage=LINEAGE)
     del cloud.versions.objects[PUBLIC_SIGNATURE]
     assert offered(cloud, "porch") is None
     if is_previous:
         cloud.roll_out(2)
     for _ in range(2):
-        cloud.rollouts.sign_earlier(said.append)
+        assert migrate(cloud.table, cloud.versions, cloud.publisher) == ()
     if is_previous:
         cloud.rollouts.roll_back("objects")
-    assert said == ["signed version 1 of task objects for devices, without the names of its sites"]
     check_offer(cloud, "gate")
 
 
 def test_a_manifest_that_was_changed_since_is_not_signed_again() -> None:
     cloud = Deployment()
-    said = []
     cloud.roll_out(1, lineage=LINEAGE)
     del cloud.versions.objects[PUBLIC_SIGNATURE]
     key = keys.model_file("objects", 1, keys.MANIFEST_FILE)
     cloud.versions.objects[key] = [cloud.versions.get(key).replace(b"monday", b"friday")]
-    cloud.rollouts.sign_earlier(said.append)
+    said = migrate(cloud.table, cloud.versions, cloud.publisher)
     assert "was changed after it was signed" in said[0]
     assert PUBLIC_SIGNATURE not in cloud.versions

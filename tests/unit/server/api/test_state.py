@@ -39,7 +39,6 @@ class World(Console):
         pointer = self.stores.models.get(keys.program_pointer("toy"))
         self.stores.models.put(keys.program_pointer("objects"), pointer)
         assert isinstance(state_table.run_index, StoredRunIndex)
-        state_table.run_index.add_earlier()
 
     def sources(self):
         return replace(super().sources(), first_versions={})

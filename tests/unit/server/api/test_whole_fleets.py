@@ -10,11 +10,13 @@ from edgetrain import limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import Availability, CheckIn, DeviceReport, ReportRow
 from edgetrain.errors import ApiRefused, DeviceNotFound, NameTaken, UsageError
+from edgetrain.migrations.deployment.device_indexes import index_names
 from edgetrain.sdk.fleet import devices as commands
 from edgetrain.sdk.fleet import participants, whole_fleets
 from edgetrain.server.api.http import utc
 from tests.helpers.api.console import JOINED, Console
 from tests.helpers.api.every_route import join
+from tests.helpers.fakes.migration import make_stores
 
 REPORT = DeviceReport(task="toy", version=2, pictures=5, errors=0, queued=0, dropped=0, software="0.9")
 Change = Callable[[Console, str, str], None]
@@ -51,9 +53,10 @@ def list_states(console: Console) -> dict[str, str]:
 
 
 def store_as_earlier(console: Console, name: str, device: str) -> str:
-    """Store a device's row as release 0.7 did, without an entry in the index of fleets."""
+    """Store a device's row as release 0.7 did, without an entry in the index of fleets, and migrate it."""
     body = f'{{"device":"{device}","name":"{name}","public_key":"key","enrolled_at":"{JOINED}","revoked_at":null}}'
     console.cloud.table.put_item(Item={"PK": {"S": "DEVICES"}, "SK": {"S": device}, "body": {"S": body}})
+    list(index_names(make_stores(console.cloud.table), None))
     return device
 
 
@@ -70,11 +73,10 @@ def rename(console: Console, device: str, name: str) -> Any:
 # --- whole fleets
 
 
-@pytest.mark.parametrize("is_indexed", [False, True])
 @pytest.mark.parametrize("change", [by_api, by_command])
 @pytest.mark.parametrize(("what", "state"), [("suspend", "suspended"), ("revoke", "revoked")])
 def test_a_change_reaches_all_of_a_fleet_and_nobody_else(
-    console: Console, change: Change, what: str, state: str, is_indexed: bool
+    console: Console, change: Change, what: str, state: str
 ) -> None:
     members = [store_as_earlier(console, "pump-0a0a0a0a", "0a" * 16), join(console, code_of(console, "pump", 1))]
     code = code_of(console, "pump", 9)
@@ -82,8 +84,6 @@ def test_a_change_reaches_all_of_a_fleet_and_nobody_else(
     others = [join(console, code_of(console, *one)) for one in (("pump-north", 2), ("pump-12345678",), ("fan",))]
     assert rename(console, members[2], "cellar").json["fleet"] == "pump"
     assert rename(console, others[2], f"pump-{others[2][:8]}").json["fleet"] is None
-    if is_indexed:
-        console.cloud.devices.names.complete()
     change(console, what, "pump")
     assert list_states(console) == dict.fromkeys(members, state) | dict.fromkeys(others, "enrolled")
     assert "was cancelled" in refusal(console, code)
@@ -106,25 +106,14 @@ def test_restoring_a_fleet_lifts_both_kinds_of_suspension_but_no_revocation(cons
 def test_a_request_reads_only_one_page_of_a_fleet(console: Console) -> None:
     for number in range(200):
         store_as_earlier(console, f"{'pump' if number % 2 else 'fan'}-{number:08x}", f"{number:08x}ff")
-    for expected in (1, 2):  # without the index, a page has devices of both fleets
-        console.cloud.table.reads.clear()
-        assert console.ask("POST", "/fleets/pump/suspend").json["devices"] == expected
-        assert Counter(console.cloud.table.reads).total() < 12
-        console.cloud.devices.names.complete()
+    console.cloud.table.reads.clear()
+    assert console.ask("POST", "/fleets/pump/suspend").json["devices"] == 2
+    assert Counter(console.cloud.table.reads).total() < 12
     page = console.ask("GET", "/devices?fleet=pump&limit=2&next=00000003ff").json
     assert ([one["name"] for one in page["devices"]], page["next"]) == (
         ["pump-00000005", "pump-00000007"],
         "00000007ff",
     )
-
-
-def test_an_index_of_names_that_release_0_7_completed_is_not_taken_for_one_of_fleets(console: Console) -> None:
-    device = store_as_earlier(console, "pump-0a0a0a0a", "0a" * 16)
-    console.cloud.devices.names.add_name("pump-0a0a0a0a", device)
-    keys = {"PK": {"S": "DEVICE-NAMES-PROGRESS"}, "SK": {"S": "PROGRESS"}}
-    console.cloud.table.put_item(Item=keys | {"body": {"S": '{"after":null,"is_complete":true}'}})
-    by_api(console, "revoke", "pump")
-    assert list_states(console) == {device: "revoked"}
 
 
 def test_a_device_that_enrols_while_its_fleet_is_revoked_does_not_stay(console: Console) -> None:
@@ -233,13 +222,10 @@ def test_no_two_devices_get_one_name(console: Console) -> None:
     assert rename(console, second, "cellar").json["name"] == "cellar"
 
 
-def test_no_request_searches_a_large_fleet_for_a_name(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "SAMPLED_DEVICES", 2)
+def test_the_name_of_a_migrated_device_is_taken(console: Console) -> None:
     device, *_ = (store_as_earlier(console, name, name[0] * 20) for name in ("ash", "birch", "cedar"))
 
     def ask(name: str) -> list[int]:
         return [console.ask("POST", path, {"name": name}).status for path in ("/devices", f"/devices/{device}/rename")]
 
-    assert ask("birch") == [503, 503]
-    console.cloud.devices.names.complete()
     assert ask("birch") == [409, 409]

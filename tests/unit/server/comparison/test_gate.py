@@ -311,12 +311,6 @@ def test_only_a_version_that_passes_hands_the_yardstick_on(monkeypatch, entrance
     assert (earlier and earlier.metrics) == expected
 
 
-def test_a_yardstick_in_the_row_of_a_schedule_still_counts(monkeypatch):
-    entrances = Entrances(SITUATIONS["tie"], monkeypatch)
-    kept = {"1": Yardstick(metrics={"accuracy": 0.99}, test_examples=100)}
-    assert entrances.scheduled_run(yardsticks=kept) == "person"
-
-
 def test_a_training_goes_live_within_the_margin_that_it_was_given(monkeypatch):
     assert Entrances(SITUATIONS["slightly_worse"], monkeypatch).training(margin=0.01) == "live"
 

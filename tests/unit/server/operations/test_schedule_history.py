@@ -13,8 +13,8 @@ from edgetrain.errors import TransientError
 from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.planning import make_attempt
-from edgetrain.server.state import attempts
 from edgetrain.storage.rows import row_key
+from tests.helpers.fakes.migration import migrate
 from tests.helpers.fakes.schedules import DAY, DEVICES, Scheduled
 
 ATTEMPTS = row_keys.dynamo_attempts("toy")
@@ -52,16 +52,16 @@ def end_attempt(cloud, schedule, hours_ago):
     cloud.schedules.add_attempt(schedule, attempt, cloud.now)
 
 
-def test_earlier_attempts_are_added_up_over_several_ticks_and_count_once_throughout(cloud, monkeypatch):
-    monkeypatch.setattr(attempts, "PAGE_ATTEMPTS", 20)
-    monkeypatch.setattr(f"{run_schedules.__module__}.TOTALS_ALLOWANCE", Allowance(0, 0))
+def test_earlier_attempts_count_once_however_often_they_are_migrated(cloud):
     for days in range(50):
         due_at = format_time(cloud.now - days * DAY)
         put_row(cloud, ATTEMPTS, f"{due_at}#a", EARLIER_ATTEMPT | {"due_at": due_at})
     put_row(cloud, row_keys.DYNAMO_SCHEDULES, "toy#retrain", EARLIER_SCHEDULE | {"current": EARLIER_ATTEMPT})
-    for is_done in (False, False, False, True):
-        assert (read_spending(cloud), cloud.row.current is None) == ((0.25, 25), is_done)
-        run_schedules(cloud.edge, {}, cloud.now)
+    for _ in range(2):
+        migrate(cloud.table)
+        assert read_spending(cloud) == (0.25, 25)
+    run_schedules(cloud.edge, {}, cloud.now)
+    assert (read_spending(cloud), cloud.row.current) == ((0.25, 25), None)
     assert cloud.tick(DAY).round_dollars == 0.01
 
 

@@ -118,8 +118,6 @@ def test_no_request_takes_much_of_a_partition(units, large_rows, has_ticked):
     cloud.table.rows |= {partition: {**rows} for partition, rows in large_rows[1].items()}
     console.for_golden_events()
     if has_ticked:
-        while not cloud.devices.task_devices.catch_up():
-            pass
         watch_fleet(cloud.devices, cloud.versions, cloud.measures, cloud.clock())
     events = [event_of(key) for key in console.routes()]
     searches = ("health=troubled", "health=unhealthy", f"task=objects&limit={limits.FLEET_PAGE}")
@@ -138,8 +136,6 @@ def test_the_reports_that_halt_a_roll_out_fit_into_one_second(units, large_rows,
     fleet = Fleet()
     ids, rows = large_rows
     fleet.table.rows |= {partition: {**items} for partition, items in rows.items()}
-    while not fleet.record.catch_up():
-        pass
     fleet.roll_out(1)
     fleet.roll_out(2)
     if has_ticked:
@@ -162,7 +158,6 @@ def test_a_tick_with_many_large_tasks_stays_within_a_partition_and_serves_each_i
     fleet = Fleet()
     tasks = [f"task{number}" for number in range(6)]
     plan = parse_stage_plan("50,100", needs_counts=False)
-    fleet.record.catch_up()
     for task in tasks:
         for number in range(110):
             fleet.report(fleet.enrol(f"{task}{number}"), task)
@@ -173,5 +168,5 @@ def test_a_tick_with_many_large_tasks_stays_within_a_partition_and_serves_each_i
         fleet.tick()
         assert units[row_keys.DYNAMO_DEVICES] <= PARTITION_UNITS / 10
     assert [fleet.devices.rollout(task).percent for task in tasks] == [100] * len(tasks)
-    stored = fleet.table.rows[row_keys.DYNAMO_REPORTERS_PROGRESS[0]]
+    stored = fleet.table.rows[row_keys.DYNAMO_FLEET_SUMMARIES]
     assert all(row_keys.dynamo_fleet_summary(task)[1] in stored for task in tasks)

@@ -5,13 +5,18 @@ from random import Random
 import pytest
 
 from edgetrain import limits
+from edgetrain.common.row_keys import DYNAMO_PRIVACY
 from edgetrain.contracts import Availability, CheckIn, PrivacyBudget, RunShare
 from edgetrain.contracts.tickets import RoundsTaken
+from edgetrain.errors import TransientError
 from edgetrain.federated.privacy.budgets import list_charged_uses
+from edgetrain.migrations.deployment.running import retire
 from edgetrain.server.state.fleet import private_rounds
 from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.privacy_budgets import charged_devices
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import Deployment
+from tests.helpers.fakes.migration import migrate
 
 NOISE = {"a": 1.0, "b": 2.0, "c": 0.7, "d": 3.0}
 SHARES = [
@@ -22,9 +27,15 @@ BUDGET = PrivacyBudget(task="toy", runs=tuple(SHARES))
 
 
 @pytest.fixture
-def tickets(monkeypatch):
+def table():
+    return Deployment().table
+
+
+@pytest.fixture
+def tickets(table, monkeypatch):
     monkeypatch.setattr(limits, "SAMPLED_DEVICES", 10)
-    return DynamoTickets(Deployment().table, "table")
+    migrate(table)
+    return DynamoTickets(table, "table")
 
 
 def charge(tickets, seed, *, is_indexed):
@@ -38,8 +49,8 @@ def charge(tickets, seed, *, is_indexed):
             client=f"d{number}", kind="device", availability=Availability(examples=9), seen_at=0, private_rounds=taken
         )
         tickets.check_in("toy", row.client, lambda _, row=row: row)
-        for run in counts if is_indexed else ():
-            tickets.private_rounds.add("toy", row, new_run=run)
+        if is_indexed:
+            tickets.private_rounds.add("toy", [row.rounds_by_run])
         costs.append(sum(count / NOISE[run] ** 2 for run, count in counts.items()))
     return max(costs)
 
@@ -61,10 +72,15 @@ def test_a_full_index_never_understates(tickets, seed, monkeypatch):
     assert sum(map(len, charged_devices(tickets, BUDGET))) <= 8
 
 
-def test_runs_of_an_earlier_release_count_in_full_until_the_upgrade_has_indexed_them(tickets):
-    cost = charge(tickets, 0, is_indexed=False)
-    assert read_cost(tickets) == pytest.approx(sum(20 / noise**2 for noise in NOISE.values()))
-    tickets.private_rounds.complete(BUDGET)
+def test_a_large_fleets_budget_is_refused_until_the_api_is_migrated_and_then_has_all_charges(tickets, table):
+    rows = TableRows(table, "table")
+    rows.put(DYNAMO_PRIVACY, "toy", BUDGET)
+    retire(rows, "api")
+    migrate(table, part="rounds")
+    cost = charge(tickets, 0, is_indexed=False)  # by an API that is not updated yet
+    with pytest.raises(TransientError, match="being migrated"):
+        read_cost(tickets)
+    migrate(table)
     assert read_cost(tickets) == pytest.approx(cost)
 
 

@@ -13,6 +13,7 @@ from edgetrain.server.state.run_index import RunIndex
 from edgetrain.server.state.state_table import DynamoStateTable
 from tests.helpers.fakes.aws import fake_aws, one_at_a_time
 from tests.helpers.fakes.contributions import create_state_table
+from tests.helpers.fakes.migration import migrate
 
 LONG = "x" * 48
 #: Id, task and rounds, in the order of their start. The ids sort otherwise.
@@ -65,7 +66,6 @@ def table(client: Any) -> DynamoStateTable:
 
 
 def start(table: DynamoStateTable, row: RunRow) -> None:
-    table.run_index.add_earlier()
     table.run_index.add(table.create_run(row))
 
 
@@ -78,11 +78,17 @@ def read_pages(index: RunIndex, task: str | None) -> list[list[str]]:
 
 
 @pytest.mark.parametrize("earlier", [0, 3, len(ROWS)])
-def test_numbers_are_the_same_whichever_runs_an_earlier_version_stored(table: DynamoStateTable, earlier: int) -> None:
+def test_numbers_are_the_same_whichever_runs_an_earlier_version_stored(
+    table: DynamoStateTable, client: Any, earlier: int
+) -> None:
     for row in ROWS[:earlier]:
         table.create_run(row)
-    for row in ROWS[earlier:]:
+    migrate(client, part="rounds")
+    for row in ROWS[earlier:-2]:
         start(table, row)
+    for row in ROWS[-2:]:  # by a function that a rollback has brought back
+        table.create_run(row)
+    migrate(client)
     places = table.run_index.find_places([*EXPECTED, "missing"])
     assert {run_id: (place.number, place.caused_by) for run_id, place in places.items()} == EXPECTED
     assert places["zebra"].comparisons == ("zebra-0a1b2c3d-new", "zebra-0a1b2c3d-live2")
@@ -126,7 +132,7 @@ def test_an_interrupted_start_leaves_no_gap(table: DynamoStateTable, client: Any
 def test_a_page_reads_only_its_own_rows(table: DynamoStateTable, client: Any) -> None:
     for minute in range(30):
         table.create_run(make_row(minute, f"run-{minute}"))
-    table.run_index.add_earlier()
+    migrate(client)
     counts = list[int]()
     client.meta.events.register("after-call.dynamodb.Query", lambda parsed, **_: counts.append(parsed["Count"]))
     assert table.run_index.page("plates", after="run-20", limit=3) == (["run-19", "run-18", "run-17"], True, 30)

@@ -4,7 +4,6 @@ from collections import Counter
 
 import pytest
 
-from edgetrain import limits
 from edgetrain.contracts import (
     PrivacyBudget,
     RunShare,
@@ -20,6 +19,7 @@ from edgetrain.server.state.fleet.task_devices import DeviceCount
 from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.privacy_budgets import charged_devices
 from tests.helpers.fakes.fleets import Fleet
+from tests.helpers.fakes.migration import migrate
 
 DAY = 86_400
 
@@ -67,19 +67,15 @@ def test_pages_have_each_device_once_also_among_many_browsers(fleet, limit):
     assert fleet.read_pages(limit) == sorted({*own})
 
 
-def test_the_devices_of_an_earlier_release_count_before_and_after_the_tick_has_indexed_them(fleet, monkeypatch):
-    monkeypatch.setattr(limits, "REPORTS_AT_ONCE", 4)
+def test_the_migration_adds_the_devices_of_an_earlier_release(fleet):
     own = sorted(fleet.report(fleet.enrol(number), is_earlier=True) for number in range(6))
     fleet.report(fleet.enrol("other"), "lifts", is_earlier=True)
-    for _ in range(3):
-        assert (fleet.count().total, fleet.read_pages(2)) == (6, own)
-        watch_fleet(fleet.devices, fleet.versions, fleet.measures, fleet.clock())
+    migrate(fleet.table)
+    assert (fleet.count().total, fleet.read_pages(2)) == (6, own)
     assert sorted(fleet.table.rows["REPORTERS#objects"]) == own
-    assert fleet.record.catch_up()
 
 
 def test_a_revoked_fleet_leaves_the_sample_to_its_successors(fleet):
-    fleet.record.catch_up()
     for number in range(20):
         revoke_device(fleet.devices, fleet.devices.device(fleet.report(fleet.enrol(number))), fleet.now)
     fleet.report(fleet.enrol("new"))
@@ -90,7 +86,7 @@ def measure_reads(size):
     """Return the rows that each job reads in a fleet of which every fourth device trains, and check what they find."""
     fleet = Fleet()
     reads = Counter()
-    fleet.record.catch_up()
+    migrate(fleet.table)
     ids = [fleet.report(fleet.enrol(number), version=2) for number in range(size)]
     for device in ids[::4]:
         fleet.ask_for_work(device)
@@ -113,12 +109,12 @@ def measure_reads(size):
     reads["failure"] = fleet.count_reads(lambda: fleet.devices.fail("objects", ids[-1], failure))
     reads["rollback"] = fleet.count_reads(lambda: fleet.rollouts.roll_back("objects"))
     reads["page"] = fleet.count_reads(lambda: fleet.record.page("objects", fleet.now, limit=10))
-    reads["name"] = fleet.count_reads(fleet.devices.names.can_search)
+    reads["name"] = fleet.count_reads(lambda: fleet.devices.names.named("n1"))
     for device in ids:
         fleet.ask_for_work(device)
     tickets = DynamoTickets(fleet.table, "table")
     busy = tickets.check_in("objects", max(ids), lambda row: row.charged("run", 1).charged("run", 2))
-    tickets.private_rounds.add("objects", busy, new_run="run")
+    tickets.private_rounds.add("objects", [busy.rounds_by_run])
     share = RunShare(run_id="run", rounds=9, noise_multiplier=1, sampling_probability=1, clients="devices")
     budget = PrivacyBudget(task="objects", runs=(share,))
     assert charged_devices(tickets, budget) == [{"run": 2}]

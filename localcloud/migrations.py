@@ -1,6 +1,9 @@
-"""Read KMS keys and Cognito user pools from version 1 of the store, which keeps the cloud's state between starts.
+"""Open what earlier releases have written into a data directory. No other module knows about them.
 
-They are put into the back ends of moto, the library that imitates these services in memory. The caller,
+All versions of the store have the same table. Version 2 had each of moto's back ends in one row, which is read like a
+row without parts. Version 1 had other rows for KMS keys and Cognito user pools.
+
+These are put into the back ends of moto, the library that imitates these services in memory. The caller,
 `moto_keeping/keeper.py`, then saves them in the current format and deletes the old rows.
 
 Version 1 has a row of JSON for each key, pool and user, whose `owner` is the pool's id for the last two. An object in a
@@ -33,6 +36,17 @@ RECORDS: Final = frozenset(
         "CognitoResourceServer",
     }
 )
+
+
+def rename_item(store: Store, row: Row, name: str) -> None:
+    """Store a table's item under the `name` that follows from its key.
+
+    Long numbers were rounded in names. Under such a name, the row would outlive its item.
+    """
+    if row.name != name:
+        with store.together():
+            store.delete(*row[:3])
+            store.put(row._replace(name=name))
 
 
 def read_first_format(store: Store) -> Iterator[Row]:
