@@ -11,6 +11,7 @@ from typing import Final
 from edgetrain import __version__
 from edgetrain.common.row_keys import DYNAMO_MIGRATION
 from edgetrain.contracts.migration import DeploymentPart, MigrationRow
+from edgetrain.errors import DataInvalid
 from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.migrations.steps import Progress, Step, find_due, migrate
 from edgetrain.storage.rows import TableRows
@@ -51,7 +52,11 @@ def begin(
 
 
 def advance(stores: Stores, part: DeploymentPart, steps: Sequence[Step[Stores]], request: str) -> bool:
-    """Run the steps that are left, and return True. Return False as soon as the row is no longer the request's."""
+    """Run the steps that are left, and return True. Return False as soon as the row is no longer the request's.
+
+    Raises:
+        DataInvalid: a step cannot read a record. Leaving it out could lose a charge, or free a name.
+    """
     while (row := stores.rows.get(DYNAMO_MIGRATION, part, MigrationRow)) is not None and row.request == request:
         if row.is_finished:
             return True
@@ -73,9 +78,13 @@ def _continue(stores: Stores, part: DeploymentPart, steps: Sequence[Step[Stores]
         )
         return saved == row
 
-    for progress in migrate(replace(stores, warn=warnings.append), steps, to_progress(row), NAME):
-        if not save(step=progress.step, position=progress.position):
-            return
+    try:
+        for progress in migrate(replace(stores, warn=warnings.append), steps, to_progress(row), NAME):
+            if not save(step=progress.step, position=progress.position):
+                return
+    except (ValueError, LookupError) as error:
+        step = next(step for step in steps if step.number > row.step)
+        raise DataInvalid(f"step {step.number} ({step.summary}) has met a damaged record: {error!r}") from error
     save(is_finished=True)
 
 

@@ -69,20 +69,13 @@ def problems(document) -> dict[str, str]:
 
 
 def read_everything(cloud: Cloud) -> dict:
-    """Return the table, the buckets and the users; without the record of changes,
-    and the rows that say that an index is complete.
-    """
+    """Return the table, the buckets and the users; without the record of changes."""
     s3 = cloud.connection.client("s3")
     sign_in = connect_sign_in(cloud.connection)
     rows = cloud.connection.client("dynamodb").scan(TableName=cloud.federation.outputs.ledger_table)["Items"]
     buckets = [s3.list_object_versions(Bucket=bucket["Name"]) for bucket in s3.list_buckets()["Buckets"]]
     return {
-        "rows": {
-            str(row)
-            for row in rows
-            if row["PK"]["S"] not in (row_keys.DYNAMO_CHANGES, row_keys.DYNAMO_NAMES_PROGRESS[0])
-            if (row["PK"]["S"], row["SK"]["S"]) != (row_keys.DYNAMO_RUN_INDEX, row_keys.DYNAMO_EARLIER_RUNS)
-        },
+        "rows": {str(row) for row in rows if row["PK"]["S"] != row_keys.DYNAMO_CHANGES},
         "objects": [(bucket.get("Versions"), bucket.get("DeleteMarkers")) for bucket in buckets],
         "users": accounts.list_users(sign_in),
         "audience": sign_in.audience(),

@@ -40,7 +40,6 @@ from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.server.api.devices.get_site_work import FRESH_SECONDS
 from edgetrain.storage.executions import StepFunctionsExecutions
-from edgetrain.storage.rows import TableRows
 from localcloud.iam.composed import read_observations
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.devices import bring_update, enrolled_device, next_ticket, read_files
@@ -184,9 +183,7 @@ class Callers:
         self.api.cloud.federation.tickets.check_in(task, row.client, lambda _: row)
 
     def _watch_the_fleet(self) -> None:
-        """The tick judges the two days that the device has reported, and indexes the reports as after an upgrade."""
-        dynamodb = self.api.cloud.connection.client("dynamodb")
-        TableRows(dynamodb, self.api.outputs.ledger_table).delete(*row_keys.DYNAMO_REPORTERS_PROGRESS)
+        """The tick judges the two days that the device has reported."""
         data = self.api.cloud.federation.data
         data.put(image := keys.incoming_image("expired", "jpg"), b"image")
         data.client.delete_object(Bucket=data.bucket, Key=image)
@@ -443,12 +440,8 @@ def of_the_api(statement: Statement) -> bool:
     )
     # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
     is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
-    # Only the runs of an earlier version are numbered from all rows (tests/unit/server/state/test_run_index.py).
-    is_used &= not (
-        statement.actions == ("dynamodb:Query",)
-        and function_of(statement) == "GetRun"
-        and row_keys.DYNAMO_RUNS in statement.text
-    )
+    # Only a large fleet has a stored summary (tests/unit/server/state/test_fleet_load.py).
+    is_used &= row_keys.DYNAMO_FLEET_SUMMARIES not in statement.text
     # Only a rollback that pauses a schedule asks for attention (tests/e2e/test_task_life.py).
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_ATTENTION in statement.text)
     # Only a device with counted updates has runs to name (tests/e2e/test_task_life.py).

@@ -25,7 +25,7 @@ OF_OTHER_RUNS: Final = [
     "WriteReportFunctionRole: dynamodb:BatchGetItem",
     "WriteReportFunctionRole: dynamodb:Query",
 ]
-OF_A_TASKS_DEVICES: Final = ("CHECK-INS", row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_REPORTERS_PROGRESS[0])
+OF_A_TASKS_DEVICES: Final = ("CHECK-INS", row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_FLEET_SUMMARIES)
 
 
 def of_the_federation(statement: Statement) -> bool:
@@ -57,12 +57,10 @@ def of_the_federation(statement: Statement) -> bool:
             any(name in statement.role for name in ("StartRun", "SealRound", "EvaluateModel"))
             and any(name in statement.text for name in OF_A_TASKS_DEVICES)
         )
-        # Only a deployment's first run reads all runs, to number them (tests/infrastructure/test_steps_and_grants.py).
-        and not (
-            "StartRun" in statement.role
-            and statement.actions == ("dynamodb:Query",)
-            and row_keys.DYNAMO_RUNS in statement.text
-        )
+        # Only a deployment runs the migration, and a function asks for its progress only when it starts
+        # (tests/unit/migrations/test_deployment.py).
+        and "Migrat" not in statement.role
+        and row_keys.DYNAMO_MIGRATION not in statement.text
         # Only a forced measurement of a private version writes it (tests/infrastructure/test_steps_and_grants.py).
         and not (statement.actions == ("s3:PutObject",) and keys.LAPSE_FILE in statement.text)
         # These two look for sleeping devices only before an evaluation on devices.

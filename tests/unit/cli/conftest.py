@@ -113,7 +113,7 @@ def process(monkeypatch: pytest.MonkeyPatch) -> FakeProcess:
 
 @pytest.fixture
 def deployment(monkeypatch: pytest.MonkeyPatch, process: FakeProcess) -> FakeDeployment:
-    monkeypatch.setattr("edgetrain.sdk.fleet.upgrading.read_outputs", lambda _: {})
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _: ({}, {}))
     monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_outputs", lambda _: {})
     monkeypatch.setattr("edgetrain.sdk.cloud.deployed_settings.read_settings", lambda *_: {})
     return _replace(monkeypatch, "embedded", FakeDeployment(process.events))

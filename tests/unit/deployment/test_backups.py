@@ -20,6 +20,7 @@ from edgetrain.deployment.restored_copies import STAMP_TIME
 from edgetrain.errors import UsageError
 from edgetrain.migrations.folders.data_dir import back_up_before_start, require_backup
 from localcloud.durable import Row, Store
+from localcloud.durable.stopped import read_saved_stacks
 
 BODY = f"objects/ab/{'ab' * 32}"
 SITE = "accounts/111122223333"
@@ -62,7 +63,7 @@ def list_backups(data_dir):
 
 def assert_complete(backup):
     assert {name: (backup / name).read_bytes() for name in FILES} == FILES
-    assert backups.read_saved_stacks(backup)["A"].outputs == {"Release": "0.8.0"}
+    assert read_saved_stacks(backup)["A"].outputs == {"Release": "0.8.0"}
 
 
 def test_the_backup_is_complete_and_private_and_shares_only_the_bodies(data_dir):
@@ -98,6 +99,13 @@ def test_a_start_that_is_killed_leads_to_no_backup_of_converted_data(data_dir, t
         write_files(data_dir, {"objects/last_start": b"2"})
         shutil.copytree(data_dir, tmp_path / "killed")
     assert start(tmp_path / "killed") == []
+
+
+def test_a_directory_of_a_later_release_is_refused_by_name_and_unchanged(data_dir):
+    deploy(data_dir, Release="99.0.0")
+    with pytest.raises(UsageError, match=r"Edgetrain 99\.0\.0 has written .* install 99\.0\.0 or later"):
+        start(data_dir)
+    assert (list_backups(data_dir), (data_dir / "objects/last_start").read_bytes()) == ([], b"1")
 
 
 def test_a_backup_that_is_killed_is_made_again(data_dir):

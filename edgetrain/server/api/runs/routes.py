@@ -45,12 +45,8 @@ READS_RUN: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS,)
 LISTS_RUNS: Final = Rows(
     actions=("GetItem", "BatchGetItem", "Query"), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_RUN_INDEX)
 )
-#: The grants to read a run's number within its task from the index of runs. Until that index includes the runs that
-#: earlier releases have stored, the number is computed from the rows of all runs, which needs the `Query`.
-READS_NUMBERS: Final = (
-    Rows(actions=("GetItem", "BatchGetItem"), partitions=(row_keys.DYNAMO_RUN_INDEX,)),
-    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_RUNS,)),
-)
+#: The grant to read a run's number within its task from the index of runs.
+READS_NUMBERS: Final = (Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUN_INDEX,)),)
 
 #: The route that returns the outcome of a ticket shares this function.
 GET_RUN: Final = Function(

@@ -170,14 +170,6 @@ def test_a_sites_spent_budget_is_told_from_other_refusals_whatever_their_wording
     assert cloud.end("FAILED", "QuorumNotReached", str(failure.value)).outcome == outcome
 
 
-@pytest.mark.parametrize(("obstacle", "attention"), [(None, []), ("needs_person", [True]), ("failed", [True])])
-def test_a_version_that_an_earlier_run_holds_back_is_not_rolled_out(cloud, obstacle, attention):
-    begin_as_earlier_release(cloud)
-    assert cloud.train(is_promoted=False, obstacle=obstacle).outcome == (obstacle or "worse")
-    assert cloud.tick(DAY).outcome == (None if obstacle == "failed" else "nothing_new")
-    assert (cloud.devices.rollout("toy"), list_attention(cloud)) == (None, attention)
-
-
 def test_the_same_data_get_another_attempt_once_the_version_that_beat_them_is_replaced(cloud):
     cloud.serve(cloud.publish().version)
     cloud.set(rollout=PLAN)
@@ -375,7 +367,7 @@ def test_a_private_version_is_not_measured_on_clients_examples(cloud, clients):
     cloud.tick()
     assert cloud.train().outcome == "needs_person"
     cloud.serve(cloud.publish(epsilon=1).version)
-    cloud.set({"rounds": 0, "accept_interface_change": True, **clients}, purpose="evaluate")
+    cloud.set({"rounds": 0, **clients}, purpose="evaluate")
     assert "version 3 is private" in cloud.tick().why
     assert len(cloud.executions.known) == 1
 
@@ -482,14 +474,6 @@ def test_a_time_of_the_setting_survives_a_failed_call_and_starts_once(cloud, cen
     for _ in range(2):
         cloud.tick(timedelta(minutes=5), deployed, time=time)
     assert (len(cloud.executions.known), cloud.schedules.attempts("toy")) == (1, [])
-
-
-def test_a_halt_undoes_the_promotion_of_a_run_that_an_earlier_release_began(cloud):
-    begin_as_earlier_release(cloud)
-    assert (cloud.train().outcome, cloud.served) == ("promoted", 2)
-    cloud.halt()
-    cloud.tick()
-    assert (cloud.promote().outcome, cloud.served) == ("withdrawn", 1)
 
 
 def test_a_repeated_problem_keeps_its_start_and_hides_no_newer_one(cloud):

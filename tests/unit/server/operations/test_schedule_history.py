@@ -134,7 +134,6 @@ def test_tasks_take_turns_if_a_tick_has_time_for_only_one(cloud, monkeypatch):
     [
         (row_keys.DYNAMO_SCHEDULES, "broken#retrain"),
         (row_keys.DYNAMO_ATTEMPT_TOTALS, "broken"),
-        (row_keys.dynamo_attempts("broken"), "2026#a"),
     ],
 )
 def test_an_unreadable_row_stops_no_other_task(cloud, caplog, partition, key):

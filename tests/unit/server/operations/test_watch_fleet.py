@@ -29,6 +29,7 @@ from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from tests.helpers.api.console import Console
 from tests.helpers.fakes.counts import build_counts, build_part
+from tests.helpers.fakes.migration import migrate
 
 DAY = 86_400
 MOVED = "has changed: pressure is between 4.5 and 5.5 in 0 % of {} answers, usually 100 %"
@@ -106,7 +107,6 @@ def test_an_idle_tick_writes_logs_and_measures_nothing(fleet, caplog, monkeypatc
         "",
         {
             "ROLLOUTS": 1,
-            "REPORTERS-PROGRESS": 2,
             "REPORTERS#objects": 3,
             "WATCH-FLEET": 2,
             "DEVICE-REPORTS": 3,
@@ -229,6 +229,7 @@ def test_erasing_the_only_device_deletes_the_judgement_that_names_it(fleet, monk
     else:
         monkeypatch.setattr(signals, "describe_fleet", lambda *_: "All is well at a.")
     fleet.play_day(0)
+    migrate(fleet.cloud.table, fleet.cloud.versions)
     fleet.store.erase("id-b", "objects", [1])
     assert [point.devices for point in fleet.store.list_drift("objects", 1)] == [()]
     fleet.store.erase("id-a", "objects", [1])

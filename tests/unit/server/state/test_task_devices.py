@@ -109,6 +109,7 @@ def measure_reads(size):
     reads["failure"] = fleet.count_reads(lambda: fleet.devices.fail("objects", ids[-1], failure))
     reads["rollback"] = fleet.count_reads(lambda: fleet.rollouts.roll_back("objects"))
     reads["page"] = fleet.count_reads(lambda: fleet.record.page("objects", fleet.now, limit=10))
+    fleet.devices.names.add(fleet.devices.device(ids[1]))
     reads["name"] = fleet.count_reads(lambda: fleet.devices.names.named("n1"))
     for device in ids:
         fleet.ask_for_work(device)
