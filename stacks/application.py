@@ -227,7 +227,7 @@ def add_stacks(
         mask_keeper=mask_keeper,
         keep_updates_days=settings.keep_updates_days,
         memory=settings.memory,
-        publisher=storage_stack.publisher,
+        publisher=storage_stack.publisher if settings.edge.api_rollouts else None,
     )
     endpoints = None
     if settings.serving.is_deployed:

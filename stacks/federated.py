@@ -46,7 +46,7 @@ class FederatedStack(Stack):
             mask_keeper: The ARN of the mask keeper's function, which secure aggregation needs.
             keep_updates_days: The days after which updates without noise are deleted; None keeps them.
             memory: The memory of the functions that hold a whole model.
-            publisher: The key with which a migration renews the signatures of versions.
+            publisher: The key with which a migration renews the signatures of versions, if functions may sign.
             lambdas: The folder with the functions' handlers.
         """
         super().__init__(scope, construct_id, description="Edgetrain: federated training")

@@ -410,7 +410,7 @@ class Rounds(Construct):
             memory: The memory of the function that trains clients, and of `STATES_HOLDING_MODELS`.
             keep_updates_days: Delete the updates that clients have sent without noise after this many days. None keeps
                 them.
-            publisher: The key that signs versions for devices, if the deployment has one.
+            publisher: The key that signs versions for devices, if the deployment has one and its functions may sign.
         """
         super().__init__(scope, construct_id)
         # "runtime" is the optional layer for the functions that run models. The constructs below whose objects are not

@@ -11,6 +11,7 @@ from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import EnrolmentRow, SiteRow
+from edgetrain.errors import DataInvalid
 from edgetrain.federated.fleet.selection import PLACES
 from edgetrain.migrations.deployment.stored_rows import Json, list_tasks, read_pages, rewrite
 from edgetrain.migrations.deployment.stores import Stores
@@ -85,7 +86,10 @@ def sign_for_devices(stores: Stores, position: str | None) -> Iterator[str]:
     for page, last in read_pages(stores.rows, row_keys.DYNAMO_ROLLOUTS, position):
         for order in (json.loads(rollout["order"]["body"]) for rollout in page):
             for version in filter(None, (order["version"], order["previous"])):
-                _sign_version(stores, order["task"], version)
+                try:
+                    _sign_version(stores, order["task"], version)
+                except DataInvalid as error:
+                    stores.warn(f"Devices do not get version {version} of task {order['task']}: {error}.")
         yield last
 
 
@@ -93,16 +97,13 @@ def _sign_version(stores: Stores, task: str, version: int) -> None:
     models = stores.models
     key = partial(keys.model_file, task, version)
     # Without its first signature, nothing shows that the stored manifest is the one that was rolled out.
-    if stores.publisher is None or not (models.find(key(keys.MANIFEST_FILE)) and models.find(key(keys.SIGNATURE_FILE))):
+    if not (models.find(key(keys.MANIFEST_FILE)) and models.find(key(keys.SIGNATURE_FILE))):
         return
     stored = models.get(key(keys.MANIFEST_FILE))
     for name, body in list_signed_manifests(stored, models).items():
         if models.find(key(name)) is not None:
             continue
-        if is_signed(stores.publisher.public_key(), models.get(key(keys.SIGNATURE_FILE)), stored):
-            models.put_once(key(name), stores.publisher.sign(body))
-        else:
-            stores.warn(
-                f"Version {version} of task {task} was changed after it was signed, so devices do not get it: "
-                "roll out another version."
-            )
+        publisher = stores.get_publisher()
+        if not is_signed(publisher.public_key(), models.get(key(keys.SIGNATURE_FILE)), stored):
+            raise DataInvalid("it was changed after it was signed, so roll out another version")
+        models.put_once(key(name), publisher.sign(body))

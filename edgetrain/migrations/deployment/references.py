@@ -20,13 +20,11 @@ from edgetrain.storage.base import ObjectStore, delete_noncurrent, find_record, 
 
 def run(stores: Stores, position: str | None) -> Iterator[str]:
     """Remove the extremes from all versions. No backup is made, because an erasure could not find them there."""
-    publisher = stores.publisher
-    get_publisher = None if publisher is None else lambda: publisher
     for task, version in list_versions_with_references(stores.models):
         if (key := keys.model_file(task, version, keys.REFERENCE_FILE)) <= (position or ""):
             continue
         try:
-            remove_extremes(stores.models, task, version, get_publisher)
+            remove_extremes(stores.models, task, version, stores.get_publisher)
         except (DataInvalid, ObjectNotFound) as error:
             stores.warn(
                 f"Version {version} of task {task} may still show its smallest and largest test values: {error}"

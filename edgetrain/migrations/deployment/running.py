@@ -88,6 +88,21 @@ def _continue(stores: Stores, part: DeploymentPart, steps: Sequence[Step[Stores]
     save(is_finished=True)
 
 
+def retry_warnings(stores: Stores, parts: Sequence[DeploymentPart], steps: Sequence[Step[Stores]]) -> list[str]:
+    """Repeat the steps while the functions go on working. Store and return the warnings that remain."""
+    warnings: list[str] = []
+    list(migrate(replace(stores, warn=warnings.append), steps, Progress(), NAME))
+    kept = {"warnings": (*dict.fromkeys(warnings),)[:MAX_WARNINGS]}
+    for part in parts:
+        stores.rows.change(
+            DYNAMO_MIGRATION,
+            part,
+            MigrationRow,
+            lambda row: (row or MigrationRow(release=__version__)).model_copy(update=kept),
+        )
+    return [*kept["warnings"]]
+
+
 def retire(rows: TableRows, part: DeploymentPart) -> None:
     """Record that a part's functions are gone, or replaced by those of a release that does not wait for the row."""
     if (row := rows.get(DYNAMO_MIGRATION, part, MigrationRow)) is not None:

@@ -47,24 +47,26 @@ def plan_upgrade(connection: Connection) -> str | None:
 
 
 def finish_upgrade(connection: Connection, say: Callable[[str], None]) -> None:
-    """Run the steps from this machine if a deployed stack waits for them, and `say` what they have had to leave.
+    """Do from this machine what a deployment's own migration has left, and `say` what still remains.
 
-    That is needed only if the table has lost its progress, as in a restore, of which CloudFormation knows nothing.
+    The steps are run if the table has lost its progress, as in a restore, of which CloudFormation knows nothing. They
+    are repeated if they have left warnings, because the caller may sign, or may have repaired something.
     """
     stacks, outputs = read_stacks(connection)
     parts = [part for part in list_parts(outputs) if outputs.get(FORMAT_OUTPUTS[part]) == str(FORMAT)]
     if not parts or any(status.endswith("_IN_PROGRESS") for status in stacks.values()):
         return
     rows = TableRows(connection.client("dynamodb"), outputs["LedgerTable"])
+    s3 = connection.client("s3")
+    data, runs, models = (S3ObjectStore(s3, outputs[f"{name}Bucket"]) for name in ("Data", "Runs", "Models"))
+    key = outputs.get("PublisherKeyId")
+    stores = Stores(rows, data, runs, models, Publisher(connection.client("kms"), key) if key else None, say)
     for part in parts:
         row = rows.get(DYNAMO_MIGRATION, part, MigrationRow)
         if row is None or not row.is_finished or row.step != FORMAT:
-            s3 = connection.client("s3")
-            data, runs, models = (S3ObjectStore(s3, outputs[f"{name}Bucket"]) for name in ("Data", "Runs", "Models"))
-            key = outputs.get("PublisherKeyId")
-            stores = Stores(rows, data, runs, models, Publisher(connection.client("kms"), key) if key else None, say)
             request = uuid4().hex
             running.begin(rows, part, STEPS, request, is_afresh=False)
             running.advance(stores, part, STEPS, request)
-    for warning in dict.fromkeys(one for row in rows.all(DYNAMO_MIGRATION, MigrationRow) for one in row.warnings):
-        say(warning)
+    if any(row.warnings for row in rows.all(DYNAMO_MIGRATION, MigrationRow)):
+        for warning in running.retry_warnings(stores, parts, STEPS):
+            say(warning)

@@ -19,7 +19,6 @@ from edgetrain.contracts import (
     Manifest,
     ReportedRound,
     RoundCost,
-    RunPromotion,
     ServedPointer,
     SiteRow,
 )
@@ -168,9 +167,8 @@ class Scheduled:
         accuracy: float | None = None,
         clients: int = 2,
         missing: tuple[str, ...] = (),
-        **promotion: Any,
     ) -> Attempt:
-        """End the run with a new version. If it has `promote`, it decides as `promotion` says."""
+        """End the run with a new version."""
         name = self.start()
         done = done or self.state_table.run(name).rounds
         metrics = {} if accuracy is None else {"accuracy": accuracy}
@@ -183,10 +181,6 @@ class Scheduled:
         last = EvaluatedRound(closed=closed, metrics={}, evaluated_at=0, cost=cost)
         write_record(self.runs, keys.evaluated_round(name, done), last)
         ended = {"status": "SUCCEEDED", "rounds_done": done, "model_version": version}
-        if self.running()[1]["promote"]:
-            ended["promotion"] = RunPromotion(**{"is_promoted": True, "why": "as the run says"} | promotion)
-            if ended["promotion"].is_promoted:
-                self.serve(version)
         self.state_table.change_run(name, lambda row: row.model_copy(update=ended))
         return self.end()
 

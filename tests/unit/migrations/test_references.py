@@ -23,8 +23,9 @@ from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import list_signed_manifests
 from edgetrain.storage.base import read_record, read_verified, write_record
 from tests.helpers.central import listed, packed
-from tests.helpers.fakes.devices import FakeKms
+from tests.helpers.fakes.devices import FakeKms, MemoryTable
 from tests.helpers.fakes.federation import CREATED
+from tests.helpers.fakes.migration import migrate
 from tests.helpers.fakes.stores import Failing
 
 #: Of 60 incomes, one is 2,371,456, and the others are at most 70,000.
@@ -73,6 +74,17 @@ def check_version(models):
         inner, archived = read_archive(models, key(keys.ARCHIVE_FILE))
         assert archived[keys.REFERENCE_FILE] == files[keys.REFERENCE_FILE]
         assert all(one.sha256 == compute_sha256(archived[one.name]) for one in inner.files)
+
+
+@pytest.mark.parametrize("origin", LINEAGES)
+def test_the_migration_removes_them_or_says_that_it_cannot_sign(origin):
+    models = publish(origin)
+    before = {name: models.get(name) for name in models.keys("")}
+    (warning,) = migrate(MemoryTable(), models)
+    assert warning.startswith("Version 1 of task ward may still show")
+    assert {name: models.get(name) for name in models.keys("")} == before
+    assert migrate(MemoryTable(), models, PUBLISHER) == ()
+    check_version(models)
 
 
 @pytest.mark.parametrize("origin", LINEAGES)

@@ -17,11 +17,13 @@ from edgetrain.contracts.records import RunPromotion
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest, anonymize_promotion
+from edgetrain.migrations.deployment.catalogue import STEPS
+from edgetrain.migrations.deployment.running import retry_warnings
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.devices import API, Deployment
 from tests.helpers.fakes.federation import PlayedRun
-from tests.helpers.fakes.migration import migrate
+from tests.helpers.fakes.migration import make_stores, migrate
 
 LINEAGE = {"run_id": "monday", "sites": "cleveland,zurich"}
 WEB = "edgetrain/detect edgetrain/contribute"
@@ -116,6 +118,17 @@ def test_a_roll_out_of_an_earlier_release_is_signed_again(is_previous: bool) -> 
         assert migrate(cloud.table, cloud.versions, cloud.publisher) == ()
     if is_previous:
         cloud.rollouts.roll_back("objects")
+    check_offer(cloud, "gate")
+
+
+def test_if_no_function_may_sign_the_signature_is_left_to_the_operator() -> None:
+    cloud = Deployment()
+    cloud.roll_out(1, lineage=LINEAGE)
+    del cloud.versions.objects[PUBLIC_SIGNATURE]
+    (warning,) = migrate(cloud.table, cloud.versions)
+    assert ("run `edgetrain setup`" in warning, offered(cloud, "porch")) == (True, None)
+    assert retry_warnings(make_stores(cloud.table, cloud.versions, cloud.publisher), ["api"], STEPS) == []
+    assert "setup" not in str(cloud.table.rows["MIGRATION"])
     check_offer(cloud, "gate")
 
 

@@ -40,15 +40,6 @@ def list_attention(cloud):
     return [row.is_alarming for row in cloud.monitoring.list_attention()]
 
 
-def begin_as_earlier_release(cloud):
-    """Start a run that promotes by itself."""
-    cloud.set(rollout=PLAN)
-    begun = cloud.tick()
-    cloud.executions.known.clear()
-    cloud.schedules.replace(cloud.row, current=begun.replace(input=begun.input | {"promote": True}))
-    cloud.tick()
-
-
 def change_task(cloud):
     put_program(cloud.stores, f"p{len(cloud.versions) + 1}", made=SERVED_SPEC)
 
