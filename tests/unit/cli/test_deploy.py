@@ -51,7 +51,7 @@ def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed()
     assert plan(RECORDED).settings == {"encryption": "kms", "retrain": "rate(7 days)"}
     changed = plan(RECORDED, retrain="", keep_images="never")
     assert changed.describe_settings() == "encryption=kms, keep_images=never, retrain at its default (was rate(7 days))"
-    with pytest.raises(UsageError, match=r"did not record its settings.*--reset-settings"):
+    with pytest.raises(UsageError, match=r"has not recorded its settings.*--reset-settings"):
         plan(EARLIER)
 
 

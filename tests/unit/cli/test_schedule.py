@@ -6,7 +6,9 @@ from datetime import UTC, datetime
 import pytest
 
 from edgetrain import keys
+from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.restored_copies import STAMP_TIME, warn_if_restored
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.schedules import acting, setting
 from edgetrain.server.operations.run_schedules import run_schedules
@@ -17,6 +19,7 @@ from tests.helpers.fakes.schedules import PLAN, Scheduled
 WEEKLY = "toy --every 7d --monthly-dollars 5"
 OUTPUTS = {"RunSchedulesFunction": "a", "RunCentralSchedulesFunction": "b", "SchedulesRollOut": "yes"}
 OUTPUTS |= {"TrainingInstanceType": "ml.m5.xlarge", "StateMachineArn": "c", "CentralTrainingArn": "d"}
+OUTPUTS |= dict.fromkeys(FORMAT_OUTPUTS.values(), str(FORMAT))
 
 
 @pytest.fixture
