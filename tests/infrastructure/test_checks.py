@@ -227,4 +227,4 @@ def test_the_synth_ends_with_all_of_them_in_one_error(aws: Assembly, tmp_path: P
     file.write_text(json.dumps(template))
     with pytest.raises(UsageError) as caught:
         check_assembly(folder)
-    assert str(caught.value).count("Timeout is 1000: expected 1 to 900") == len(FUNCTIONS)
+    assert str(caught.value).count("Timeout is 1000: expected 1 to 900") == len([*FUNCTIONS, "Migrate"])

@@ -39,7 +39,7 @@ def test_with_defaults_it_passes_cdk_nag_and_exports_nothing(stack):
     nag.check(stack.node.root)
     template = synthesised(stack).template
     assert len(of_type(template, "S3::Bucket")) == 3
-    assert len(of_type(template, "Lambda::Function")) == len(made.functions) == 13
+    assert len(of_type(template, "Lambda::Function")) == len([*made.functions, "Migrate"]) == 14
     assert all(name.startswith("Edgetrain") and "Export" not in one for name, one in template["Outputs"].items())
     with pytest.raises(UsageError, match=r"has a FederatedTraining already \(Shop/Federation\)"):
         FederatedTraining(stack, "Second")

@@ -175,7 +175,7 @@ def rows(actions: str, *partitions: str) -> set[str]:
 OPENNESS = ("models/*/access.json", "models/*/manifest.sig", "models/*/lapse.json")
 ENDS_SITE_WORK = ANSWERS | rows("GetItem BatchGetItem PutItem Query", "SITE-WORK#*")
 READS_TASK_DEVICES = {
-    *rows("Query", "REPORTERS#*", "CHECK-INS#*", "DEVICE-REPORTS"),
+    *rows("Query", "REPORTERS#*", "CHECK-INS#*"),
     *rows("BatchGetItem", "CHECK-INS#*", "DEVICE-REPORTS", "DEVICES"),
     *rows("GetItem", "REPORTERS-PROGRESS"),
 }
@@ -227,8 +227,7 @@ GRANTS = {
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         "dynamodb:BatchGetItem ${LedgerTable.Arn} RUN#*#CLIENT#*",
         *rows("GetItem Query", "TICKETS#*"),
-        *rows("Query", "RUNS"),
-        *rows("GetItem", "OPEN#*", "RUN-INDEX"),
+        *rows("GetItem", "OPEN#*"),
         *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX", "RUNS"),
         f"states:DescribeExecution {EXECUTIONS}",
     },
@@ -386,7 +385,7 @@ GRANTS = {
         *rows("PutItem", "APPOINTMENTS"),
         *rows("PutItem DeleteItem", "ATTENTION"),
         *rows("GetItem", "ATTEMPT-TOTALS"),
-        *rows("Query BatchGetItem", "ATTEMPTS#*"),
+        *rows("BatchGetItem", "ATTEMPTS#*"),
         *reads("Models", COMPARISON),
         f"s3:PutObject ${{ModelsBucket.Arn}}/{COMPARISON}",
         *READS_TASK_DEVICES,
@@ -414,7 +413,7 @@ GRANTS = {
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         "s3:PutObject ${ModelsBucket.Arn}/schedules/*/rollout.json",
         *rows("GetItem PutItem", "ROLLOUTS", "SCHEDULES"),
-        *rows("Query", "DEVICES", "SCHEDULES"),
+        *rows("Query", "DEVICES", "DEVICE-REPORTS", "SCHEDULES"),
         *rows("PutItem DeleteItem", "ATTENTION"),
         *READS_TASK_DEVICES,
         *rows("BatchGetItem", "SOURCES"),
@@ -422,19 +421,16 @@ GRANTS = {
     },
     "ListFleet": {
         *SHOWS_FLEET,
-        *rows("Query BatchGetItem", "DEVICES"),
         *rows("Query", "SITES", "DEVICE-STATES#*"),
         *rows("BatchGetItem", "RUN-INDEX"),
-        *rows("Query PutItem", "DEVICE-NAMES", "FLEET-MEMBERS"),
+        *rows("Query", "DEVICE-NAMES", "FLEET-MEMBERS"),
         *READS_TASK_DEVICES,
-        *rows("GetItem PutItem", "DEVICE-NAMES-PROGRESS"),
     },
     "ChangeFleet": SHOWS_FLEET
     | rows("DeleteItem", "REPORTERS#*")
-    | rows("Query BatchGetItem", "DEVICES")
+    | rows("BatchGetItem", "DEVICES")
     | rows("Query PutItem DeleteItem", "DEVICE-NAMES")
     | rows("Query", "FLEET-MEMBERS")
-    | rows("GetItem", "DEVICE-NAMES-PROGRESS")
     | ENDS_SITE_WORK
     | rows("GetItem PutItem", "DEVICES", "SITES", "CHECK-INS#*", "NEWEST-CODES"),
     # It writes nothing, and reads no weights and no example.
@@ -444,7 +440,7 @@ GRANTS = {
         *reads("Models", MANIFEST, ONNX, COMPARISON, *LABELS, "programs/*/current.json", "programs/*/task.json"),
         "s3:ListBucket ${RunsBucket.Arn} trainings/*",
         *(f"s3:ListBucket ${{ModelsBucket.Arn}} {prefix}" for prefix in ("models/*", "programs/*")),
-        *rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ATTEMPTS#*", "ROLLOUTS", "SITES"),
+        *rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ROLLOUTS", "SITES"),
         *rows("GetItem", "ATTEMPT-TOTALS", "OPEN#*", "ROLLOUTS"),
         *rows("BatchGetItem", "ATTEMPTS#*", "SITE-WORK#*", "SOURCES"),
         *rows("GetItem BatchGetItem Query", "RUNS", "RUN-INDEX"),
@@ -466,8 +462,8 @@ GRANTS = {
         *rows("PutItem", "SOURCES", "DUE-JUDGEMENTS"),
         *rows("Query BatchGetItem", "SOURCES", "WATCHES#*#*"),
         *READS_TASK_DEVICES,
-        *rows("Query", "POLLERS"),
-        *rows("GetItem PutItem", "REPORTERS#*", "REPORTERS-PROGRESS"),
+        *rows("Query", "POLLERS", "DEVICE-REPORTS"),
+        *rows("PutItem", "REPORTERS-PROGRESS"),
         *rows("Query PutItem DeleteItem", "DEVICE-FINDINGS"),
         *rows("GetItem PutItem DeleteItem", "WATCH-FLEET"),
     },
@@ -482,12 +478,12 @@ GRANTS = {
         f"s3:PutObject ${{ModelsBucket.Arn}}/{COMPARISON}",
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         *rows("GetItem PutItem Query DeleteItem", "SCHEDULES"),
-        *rows("GetItem BatchGetItem PutItem Query", "ATTEMPTS#*"),
+        *rows("GetItem BatchGetItem PutItem", "ATTEMPTS#*"),
         *rows("GetItem PutItem", "ATTEMPT-TOTALS"),
         *rows("PutItem DeleteItem", "APPOINTMENTS", "ATTENTION"),
         *rows("GetItem PutItem", "ROLLOUTS"),
         *rows("GetItem", "RUNS", "SITES"),
-        *rows("Query", "CHECK-INS#*", "DEVICES"),
+        *rows("Query", "CHECK-INS#*", "DEVICES", "DEVICE-REPORTS"),
         *(f"states:StartExecution ${{{machine}}}" for machine in ("TrainingFederatedTraining", "PromotionMachine")),
         f"states:DescribeExecution {EXECUTIONS}",
         f"states:DescribeExecution {EXECUTIONS.replace('TrainingFederatedTraining.Name', 'PromotionMachine.Name')}",
@@ -500,8 +496,8 @@ GRANTS = {
         *reads("Models", "programs/*/current.json", "programs/*/task.json"),
         *rows("PutItem", "ENROLMENTS"),
         *rows("GetItem PutItem", "NEWEST-CODES"),
-        *rows("GetItem", "SITES", "DEVICE-NAMES-PROGRESS"),
-        *rows("Query BatchGetItem", "DEVICES"),
+        *rows("GetItem", "SITES"),
+        *rows("BatchGetItem", "DEVICES"),
         *rows("Query", "DEVICE-NAMES"),
         f"kms:GetPublicKey {PUBLISHER}",
         "lambda:InvokeFunction ${KeepMasksFunction.Arn}",
@@ -521,6 +517,9 @@ def expected(route: str, of_its_own: set[str]) -> set[str]:
     if route in RECORDING | {"AddDeviceReport", "ServeVersion", "WatchFleet", "RunSchedules"}:
         always |= rows("PutItem", "CHANGES")
     always |= rows("GetItem PutItem", "ACTIONS") if route in ACTING else set()
+    # Every function that uses the table waits for its migration, except for the authoriser, whose rows never change.
+    if route != AUTHORISER and any(grant.startswith("dynamodb:") for grant in of_its_own | always):
+        always |= rows("GetItem", "MIGRATION")
     if route in UNTRACED:
         return of_its_own | always
     return of_its_own | always | {"xray:PutTraceSegments *", "xray:PutTelemetryRecords *"}

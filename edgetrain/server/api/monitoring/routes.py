@@ -70,7 +70,7 @@ GET_MONITORING: Final = Function(
         ),
         state_table=(
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_attempts("*"))),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES,)),
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SITES)),
             Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS, patterns.OPEN_ROUNDS)),
             Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"), patterns.SITE_WORK)),
