@@ -129,7 +129,7 @@ def test_every_prop_reaches_its_resources(stack):
         *of_type(artifact.template, "Logs::LogGroup").values(),
     ]
     encrypted += of_type(artifact.template, "DynamoDB::Table").values()
-    assert [key.key_arn in json.dumps(one) for one in encrypted] == [True] * (2 + 14 + 1)
+    assert [key.key_arn in json.dumps(one) for one in encrypted] == [True] * (2 + 15 + 1)
     # `artifact.messages` fails unless jsii has loaded the schema's types before.
     assert "encryption_key is imported" in Path(stack.node.root.outdir, "Shop.metadata.json").read_text()
 

@@ -9,6 +9,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.server.api.openapi import document, text_of
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import ACTING, PROVIDER, RECORDING, TICKS, UNTRACED
@@ -690,7 +691,10 @@ def test_a_deployment_may_keep_every_function_from_signing(aws: Assembly, settle
         roles = (pair for stack in STACKS for pair in assembly.resources(stack, "AWS::IAM::Role").items())
         return {name for name, role in roles if "kms:Sign" in json.dumps(role)}
 
-    assert (signing(aws), signing(settled)) == ({"RollOutModelFunctionRole", "RunSchedulesFunctionRole"}, set())
+    assert (signing(aws), signing(settled)) == (
+        {f"{name}FunctionRole" for name in ("RollOutModel", "RunSchedules", "MigrationMigrate")},
+        set(),
+    )
     assert settled.template(EDGE)["Outputs"]["SchedulesRollOut"]["Value"] == "no"
     assert grants(settled.resources(EDGE, "AWS::IAM::Role")["RollOutModelFunctionRole"]) == expected(
         "RollOutModel", set()
@@ -710,6 +714,7 @@ def test_the_outputs_name_what_a_client_needs(aws: Assembly) -> None:
     declared = aws.template(EDGE)["Outputs"].items()
     outputs = {name: text(output["Value"]) for name, output in declared if not name.startswith("PublishOutput")}
     assert outputs == {
+        "ApiFormat": str(FORMAT),
         "ApiId": "${HttpApi}",
         "ApiUrl": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",
         "AuthorizerId": "${HttpApiSignIn}",

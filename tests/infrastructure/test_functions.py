@@ -39,9 +39,27 @@ CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice", "RollOutModel", "InviteTo
 OF_EDGE = [*ROUTES, "ServeVersion", "AnswerFile", *TICKS]
 
 
+def uses_table(assembly: Assembly, stack: str, name: str) -> bool:
+    return "dynamodb:" in str(assembly.resources(stack, "AWS::IAM::Role")[f"{name}FunctionRole"])
+
+
+@pytest.mark.parametrize(("stack", "part"), [(FEDERATED, "rounds"), (CENTRAL, "central"), (EDGE, "api")])
+def test_a_stack_migrates_after_all_functions_that_wait_for_it(aws: Assembly, stack: str, part: str) -> None:
+    resources = aws.raw_template(stack)["Resources"]
+    (migration,) = (one for one in resources.values() if one["Type"] == "Custom::EdgetrainMigration")
+    functions = {name: one for name, one in resources.items() if one["Type"] == "AWS::Lambda::Function"}
+    waiting = {
+        name
+        for name, one in functions.items()
+        if f"/{part}" in str(one["Properties"]["Environment"]["Variables"].get("MIGRATION"))
+    }
+    assert migration["Properties"]["part"] == part
+    assert set() < waiting <= set(migration["DependsOn"])
+
+
 def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
     for stack, named in (
-        (FEDERATED, FUNCTIONS),
+        (FEDERATED, [*FUNCTIONS, "MigrationMigrate"]),
         (CENTRAL, [*CENTRAL_FUNCTIONS, "RunSchedules"]),
         (EDGE, [*OF_EDGE, "Setup"]),
     ):
@@ -54,7 +72,7 @@ def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
     assert folders == {
         *optional,
         *of_sites,
-        *(to_folder_name(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *OF_EDGE, "Setup"]),
+        *(to_folder_name(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *OF_EDGE, "Setup", "Migrate"]),
     }
 
 
@@ -82,6 +100,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
     names |= {"READS_QUOTA": "yes"} if route == "PlanRun" else {}
     names |= KEEPER_VARIABLE if route in ("PlanRun", "InviteToFleet") else {}
     names |= {"CHANGES_TABLE": "${LedgerTable}"} if route in RECORDING else {}
+    names |= {"MIGRATION": "${LedgerTable}/api"} if route != "AuthoriseDevice" and uses_table(aws, EDGE, route) else {}
     assert {name: text(value) for name, value in properties["Environment"]["Variables"].items()} == {**result, **names}
 
 
@@ -109,6 +128,7 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
         "POWERTOOLS_METRICS_NAMESPACE": FEDERATED,
         "POWERTOOLS_SERVICE_NAME": to_folder_name(state),
         **({"CLIENT_ROLE_ARN": CLIENT_ROLES[state]} if state in CLIENT_ROLES else {}),
+        **({} if state == "TrainClient" else {"MIGRATION": "${LedgerTable}/rounds"}),
         **({"READS_QUOTA": "yes"} if state == "StartRun" else {}),
         **(KEEPER_VARIABLE if state in ("StartRun", "SealRound", "CloseRound", "EvaluateModel") else {}),
         **({"NOISE_ROLE_ARN": "${NoiseRole.Arn}"} if state in STATES_READING_SEEDS else {}),
@@ -128,6 +148,7 @@ def test_a_function_is_set_as_its_state_of_a_central_training_needs(aws: Assembl
         to_folder_name(state),
     )
     common = {*STATE_TABLE, "RUNS_BUCKET", "MODELS_BUCKET", "LOG_LEVEL"}
+    common |= {"MIGRATION"} if uses_table(aws, CENTRAL, state) else set()
     assert {name for name in variables if not name.startswith("POWERTOOLS_")} == common | result
 
 
@@ -142,7 +163,11 @@ def test_a_report_counts_with_the_memory_that_is_deployed(aws: Assembly) -> None
 
 def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:
     groups, edge = (aws.resources(stack, "AWS::Logs::LogGroup") for stack in (FEDERATED, EDGE))
-    assert set(groups) == {*(f"{state}FunctionLogs" for state in FUNCTIONS), "TrainingLogs"}
+    assert set(groups) == {
+        *(f"{state}FunctionLogs" for state in FUNCTIONS),
+        "TrainingLogs",
+        "MigrationMigrateFunctionLogs",
+    }
     others = ("HttpAccessLogs", "PromotionLogs", "SetupFunctionLogs", "SetupProviderLogs")
     assert set(edge) == {*(f"{route}FunctionLogs" for route in OF_EDGE), *others}
     named = {}

@@ -15,7 +15,7 @@ from tests.helpers.templates.reading import FEDERATED, Assembly, grants, listed,
 ASSUMED_BY = {"ClientData": "TrainClient", "EvaluationData": "EvaluateModel"}
 
 #: The only actions with resource `*`, because IAM defines no resources for them. Action -> roles.
-FUNCTIONS = frozenset(f"{state}FunctionRole" for state in STATES)
+FUNCTIONS = frozenset(f"{state}FunctionRole" for state in (*STATES, "MigrationMigrate"))
 WITHOUT_RESOURCE = {
     "lambda:GetAccountSettings": {"StartRunFunctionRole"},
     "xray:PutTraceSegments": FUNCTIONS | {"TrainingRole"},
@@ -44,7 +44,7 @@ def test_only_lambda_assumes_a_functions_role(aws: Assembly, state: str) -> None
 def test_every_function_has_a_role_of_its_own(aws: Assembly) -> None:
     functions = aws.resources(FEDERATED, "AWS::Lambda::Function")
     roles = {name: text(function["Properties"]["Role"]) for name, function in functions.items()}
-    assert roles == {f"{state}Function": f"${{{state}FunctionRole.Arn}}" for state in STATES}
+    assert roles == {f"{state}Function": f"${{{state}FunctionRole.Arn}}" for state in (*STATES, "MigrationMigrate")}
 
 
 @pytest.mark.parametrize("name", ASSUMED_BY)

@@ -23,6 +23,7 @@ from tests.helpers.templates.reading import (
 KINDS = {
     STORAGE: {"AWS::S3::Bucket", "AWS::S3::BucketPolicy", "AWS::DynamoDB::Table", "AWS::KMS::Key"},
     FEDERATED: {
+        "Custom::EdgetrainMigration",
         "AWS::SSM::Parameter",
         "AWS::IAM::Policy",
         "AWS::IAM::Role",
@@ -32,6 +33,7 @@ KINDS = {
         "AWS::StepFunctions::StateMachine",
     },
     CENTRAL: {
+        "Custom::EdgetrainMigration",
         "AWS::Events::Rule",
         "AWS::Lambda::EventInvokeConfig",
         "AWS::Lambda::Permission",
@@ -56,6 +58,7 @@ KINDS = {
         "AWS::SageMaker::Model",
     },
     EDGE: {
+        "Custom::EdgetrainMigration",
         "Custom::EdgetrainSetup",
         "AWS::Events::Rule",
         "AWS::SSM::Parameter",

@@ -9,6 +9,7 @@ import pytest
 
 from edgetrain import __version__, keys
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.sdk.cloud.outputs import MASK_KEEPER
 from edgetrain.storage.rows import EXPIRES
 from tests.helpers.templates.reading import FEDERATED, SITE, STORAGE, Assembly, statements, text
@@ -244,5 +245,7 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "ClientMemorySize": "1769",
         "ServerMemorySize": "1769",
         "Release": __version__,
+        "RoundsFormat": str(FORMAT),
+        "ExportsOutputFnGetAttMigrationMigrateFunction453E6E21Arn9FD90711": "${MigrationMigrateFunction.Arn}",
         "NextStep": "edgetrain setup --cloud aws",
     }
