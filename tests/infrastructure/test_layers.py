@@ -77,6 +77,7 @@ PACKAGES_OF = {
     ),
     **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
     **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
+    "migrate": ("cryptography",),
 }
 #: Processes images with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF,
 #: a random view.

@@ -29,19 +29,22 @@ def _declare(number: int, function: str, summary: str) -> Step[Stores]:
     return Step(number, summary, run)
 
 
-STEPS: Final = (
-    _declare(1, "run_index.run", "Number the runs"),
-    _declare(2, "device_indexes.index_names", "Index the devices by name and by fleet"),
-    _declare(3, "device_indexes.index_reports", "Index the devices by task"),
-    _declare(4, "device_indexes.index_private_rounds", "Index the devices' private rounds"),
-    _declare(5, "schedules.renew_schedules", "Store the schedules' yardsticks with their versions"),
-    _declare(6, "schedules.add_up_attempts", "Add up what the schedules have spent"),
-    _declare(7, "fleet_rows.renew_rollouts", "Give each roll-out its number and its selection"),
-    _declare(8, "fleet_rows.name_codes", "Record the valid enrolment code of each name"),
-    _declare(9, "fleet_rows.renew_task_rows", "Name the device of each judgement of drift"),
-    _declare(10, "references.run", "Remove the smallest and largest test values from versions"),
-    _declare(11, "fleet_rows.sign_for_devices", "Sign the rolled-out versions without the names of their sites"),
+_TABLE: Final = (
+    (1, "run_index.run", "Number the runs"),
+    (2, "device_indexes.index_names", "Index the devices by name and by fleet"),
+    (3, "device_indexes.index_reports", "Index the devices by task"),
+    (4, "device_indexes.index_private_rounds", "Index the devices' private rounds"),
+    (5, "schedules.renew_schedules", "Store the schedules' yardsticks with their versions"),
+    (6, "schedules.add_up_attempts", "Add up what the schedules have spent"),
+    (7, "fleet_rows.renew_rollouts", "Give each roll-out its number and its selection"),
+    (8, "fleet_rows.name_codes", "Record the valid enrolment code of each name"),
+    (9, "fleet_rows.renew_task_rows", "Name the device of each judgement of drift"),
+    (10, "references.run", "Remove the smallest and largest test values from versions"),
+    (11, "fleet_rows.sign_for_devices", "Sign the rolled-out versions without the names of their sites"),
 )
+STEPS: Final = tuple(_declare(*row) for row in _TABLE)
+#: The modules that the function loads by name.
+STEP_MODULES: Final = frozenset(function.partition(".")[0] for _, function, _ in _TABLE)
 #: The format that this release reads and writes.
 FORMAT: Final = STEPS[-1].number
 #: The first and the last release whose stacks have no output with their number.

@@ -17,6 +17,7 @@ from edgetrain.deployment.packaging import layers
 from edgetrain.deployment.packaging.contexts import site_context
 from edgetrain.deployment.targets import host_target
 from edgetrain.inputs.registry import KINDS
+from edgetrain.migrations.deployment.catalogue import STEP_MODULES
 from stacks.packaging.notebooks import build_notebook_project
 from stacks.packaging.serving import build_serving
 from tests.helpers.locks import locked
@@ -25,12 +26,13 @@ from tests.helpers.project import OURS, ROOT, tracked_files
 SUMMARIES = "edgetrain.inputs.*.summaries"
 ENCODERS = ("edgetrain.inputs.*.encode", SUMMARIES)
 READERS = tuple(f"edgetrain.datasets.{kind.name}.source" for kind in KINDS)
+MIGRATIONS = tuple(f"edgetrain.migrations.deployment.{module}" for module in STEP_MODULES)
 #: Artifact -> the modules that are started or loaded by name there. A task's file may use any of `tasks`.
 ENTRY_POINTS = {
     "serve": ("training_jobs.__main__", "training_jobs.serve.*", *ENCODERS),
     "train": ("training_jobs.__main__", "training_jobs.train", "edgetrain.tasks.*", "edgetrain.tables", SUMMARIES),
     "site": ("training_jobs.site.*", *ENCODERS, *READERS),
-    "functions": ("lambdas.*", "edgetrain.deployment.handlers.*", *ENCODERS, *READERS),
+    "functions": ("lambdas.*", "edgetrain.deployment.handlers.*", *ENCODERS, *READERS, *MIGRATIONS),
     "program": ("edgetrain.tasks.*",),
     "notebook": ("edgetrain.*", "stacks.*", "training_jobs.*"),
 }
