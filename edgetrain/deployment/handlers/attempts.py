@@ -46,17 +46,21 @@ class Attempts:
         self._sleep = sleep
         self._began = clock()
         self._deadline = self._began + seconds
+        #: Whether a step has failed for lack of time.
+        self.is_out_of_time = False
 
     def run(self, step: Callable[[], object]) -> str | None:
         """Run a step that can be repeated. Return None, or the reason for its failure, whose traceback is logged."""
         seconds = self._deadline - self._clock()
         if seconds <= 0:
+            self.is_out_of_time = True
             return OUT_OF_TIME
         try:
             with _interrupt_after(seconds):
                 self._repeat(step)
         except _OutOfTime:
             logger.exception(OUT_OF_TIME)
+            self.is_out_of_time = True
             return OUT_OF_TIME
         except Exception as error:
             logger.exception("a step has failed")

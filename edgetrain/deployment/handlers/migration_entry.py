@@ -19,7 +19,7 @@ from edgetrain import __version__
 from edgetrain.common import row_keys
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts.migration import MigrationRow
-from edgetrain.deployment.handlers.attempts import OUT_OF_TIME, Attempts
+from edgetrain.deployment.handlers.attempts import Attempts
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.deployment import running
@@ -51,7 +51,7 @@ class MigrationResource:
     def answer(self, event: dict[str, Any], attempts: Attempts) -> None:
         """Do what the event asks for, and then respond or hand over."""
         failure = attempts.run(lambda: self._change(event))
-        if failure == OUT_OF_TIME and event["RequestType"] != "Delete":
+        if attempts.is_out_of_time and event["RequestType"] != "Delete":
             failure = Attempts(RESERVE_SECONDS / 2).run(lambda: self.call_again(event | {CONTINUED: True}))
             if failure is None:
                 return

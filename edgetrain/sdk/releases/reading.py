@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: The topics of an `UpgradeStep`: one that the migration has yet to take, and one that it has left to a person.
 DUE: Final = "Migration"
-LEFT: Final = "By hand"
+LEFT: Final = "Repair"
 
 
 def is_newer(release: DeployedRelease) -> bool:

@@ -442,6 +442,8 @@ def of_the_api(statement: Statement) -> bool:
     is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
     # Only a large fleet has a stored summary (tests/unit/server/state/test_fleet_load.py).
     is_used &= row_keys.DYNAMO_FLEET_SUMMARIES not in statement.text
+    # Only a schedule with ended attempts has any to show (tests/unit/server/operations/test_schedule_history.py).
+    is_used &= not (function_of(statement) == "PlanRun" and row_keys.dynamo_attempts("*") in statement.text)
     # Only a rollback that pauses a schedule asks for attention (tests/e2e/test_task_life.py).
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_ATTENTION in statement.text)
     # Only a device with counted updates has runs to name (tests/e2e/test_task_life.py).

@@ -36,7 +36,9 @@ from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.migration import make_stores, migrate
 from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.project import ROOT
 
+EVENT = json.loads((ROOT / "tests" / "events" / "resources" / "migrate.json").read_text())
 NOW = 1_800_000_000
 TODAY = "2027-01-15T08:00:00+00:00"
 #: A roll-out as release 0.4 has stored it.
@@ -287,9 +289,8 @@ class Formation:
         self.invocations = 0
 
     def send(self, kind, wanted=FORMAT, before=None):
-        properties = {"part": "api", "format": str(wanted), "settle_seconds": "60"}
-        event = {"RequestType": kind, "ResourceProperties": properties, "RequestId": uuid4().hex, "ResponseURL": "url"}
-        event |= {"StackId": "stack", "LogicalResourceId": "MigratedData"}
+        properties = EVENT["ResourceProperties"] | {"format": str(wanted)}
+        event = EVENT | {"RequestType": kind, "ResourceProperties": properties, "RequestId": uuid4().hex}
         if before is not None:
             event["OldResourceProperties"] = properties | {"format": str(before)}
         events, responses = [event], []

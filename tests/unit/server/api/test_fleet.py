@@ -125,7 +125,7 @@ def test_a_request_reads_only_its_page_of_a_large_fleet(console: Console) -> Non
     ]
     assert [counted[partition] for partition in partitions] == [5, 6, 5, 5]
     page, counted = reads("GET", "/devices?prefix=cam-099999")
-    assert (len(page["devices"]), page["next"], counted.total()) == (1, None, 6)
+    assert (len(page["devices"]), page["next"], counted.total()) == (1, None, 5)
     refusal, counted = reads("POST", "/devices", {"name": "cam-012345"})
     assert (refusal["error"]["code"], counted.total()) == ("name_taken", 2)
     device, counted = reads("POST", "/devices/id7/revoke", {"confirm": "cam-000007"})
