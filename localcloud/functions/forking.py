@@ -165,7 +165,9 @@ class ForkServers:
     def _server(self, key: tuple[Hashable, Path], make: Callable[[], ForkServer]) -> ForkServer:
         """Return the server for this key, and mark it as needed."""
         if key not in self._servers:
-            self._close_servers(lambda server: not server.needs)  # usually one with the layers of an earlier deployment
+            self._close_servers(
+                lambda server: not server.needs
+            )  # usually one with the layers that a deployment has replaced
         with self._lock:
             if self._closed:
                 raise PoolClosed

@@ -159,7 +159,7 @@ def test_without_it_there_is_no_customer_managed_key_and_no_grant_on_one(aws: As
         keys = {name for name, resource in template["Resources"].items() if resource["Type"] == "AWS::KMS::Key"}
         assert set(map(short, keys)) == ({"PublisherKey"} if stack == STORAGE else set())
         others = json.dumps([resource for name, resource in template["Resources"].items() if name not in keys])
-        assert set(re.findall(r"kms:[\w*]*", others)) == (OF_THE_PUBLISHER if stack == EDGE else set())
+        assert set(re.findall(r"kms:[\w*]*", others)) == (OF_THE_PUBLISHER if stack in (FEDERATED, EDGE) else set())
 
 
 def test_another_encryption_is_refused(tmp_path_factory: pytest.TempPathFactory) -> None:

@@ -748,6 +748,8 @@ def test_a_role_grants_nothing_that_its_step_never_asks_for(
     aws: Assembly, needed: dict[str, set[Need]], role: str
 ) -> None:
     objects = {grant for grant in granted(aws, role) if grant.action != "s3:ListBucket"}
+    # The handler reads this row before it calls the step (tests/unit/migrations/test_deployment.py).
+    objects -= {Need("dynamodb:GetItem", "LedgerTable", "MIGRATION", None)}
     assert [grant for grant in sorted(objects) if not any(covers(grant, need) for need in needed.get(role, ()))] == []
 
 

@@ -126,5 +126,5 @@ def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
         (federation.runs, keys.run_prefix(name)),
         (federation.data, keys.datasets_prefix(name)),
     ):
-        # Deleting by S3 version leaves no earlier version of an object behind.
+        # Deleting by S3 version leaves no noncurrent version of an object behind.
         store.delete(list(store.versions(prefix)))

@@ -158,7 +158,7 @@ CODES: Final[dict[str, Meaning]] = {
     "endpoint_failed": Meaning(UNAVAILABLE, "The endpoint returned an error."),
     "endpoint_unavailable": Meaning(UNAVAILABLE, "The endpoint does not respond."),
     "storage_unavailable": Meaning(
-        UNAVAILABLE, "A bucket is unavailable, so that an object cannot be read or the image cannot be stored."
+        UNAVAILABLE, "A bucket or the table is unavailable, or the stored data are being migrated."
     ),
     "too_slow": Meaning(UNAVAILABLE, "The request was not completed within 25 seconds."),
 }

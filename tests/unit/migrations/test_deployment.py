@@ -11,17 +11,17 @@ from uuid import uuid4
 import pytest
 
 from edgetrain import __version__, keys, limits
-from edgetrain.contracts import EnrolmentRow
+from edgetrain.contracts import Contract, EnrolmentRow
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.contracts.yardsticks import Yardstick
 from edgetrain.deployment.handlers import attempts as resource_attempts
-from edgetrain.deployment.handlers import migration_gate
+from edgetrain.deployment.handlers import migration_gate, state_entry
 from edgetrain.deployment.handlers.attempts import Attempts
 from edgetrain.deployment.handlers.migration_entry import MigrationResource
 from edgetrain.deployment.handlers.migration_gate import explain_refusal
 from edgetrain.deployment.handlers.route_entry import serve_route
 from edgetrain.deployment.handlers.tick_entry import serve_tick
-from edgetrain.errors import CodeRefused
+from edgetrain.errors import CodeRefused, TransientError
 from edgetrain.federated.fleet.selection import PLACES
 from edgetrain.migrations.deployment import running, stored_rows
 from edgetrain.migrations.deployment.catalogue import ACCESS, FORMAT, STEPS
@@ -366,6 +366,18 @@ def test_the_rollback_of_a_later_releases_failed_migration_succeeds(table):
     formation = Formation(table)
     assert (formation.send("Update", before=FORMAT + 1), formation.refusal) == ("SUCCESS", None)
     assert "deploy all stacks together" in formation.send("Update", FORMAT + 1, before=FORMAT)
+
+
+def test_a_state_waits_for_the_migration_and_then_asks_for_a_retry(table, monkeypatch):
+    monkeypatch.setenv("MIGRATION", "table/rounds")
+    monkeypatch.setattr(migration_gate, "client", lambda *_: table)
+    state = state_entry.serve_state(Contract, lambda _: {"is_done": True})
+    with monkeypatch.context() as patch:
+        patch.setattr(state_entry, "MIGRATION_WAIT_SECONDS", -1)
+        with pytest.raises(TransientError, match="being migrated"):
+            state({}, FakeContext())
+    monkeypatch.setattr(state_entry.time, "sleep", lambda _: migrate(table, part="rounds"))
+    assert state({}, FakeContext()) == {"is_done": True}
 
 
 def test_routes_and_ticks_wait_for_their_own_stack_and_then_ask_no_more(table, monkeypatch):
