@@ -750,6 +750,9 @@ def test_a_role_grants_nothing_that_its_step_never_asks_for(
     objects = {grant for grant in granted(aws, role) if grant.action != "s3:ListBucket"}
     # The handler reads this row before it calls the step (tests/unit/migrations/test_deployment.py).
     objects -= {Need("dynamodb:GetItem", "LedgerTable", "MIGRATION", None)}
+    # Only a large fleet has a stored summary (tests/unit/server/state/test_fleet_load.py).
+    if role == "StartRunFunctionRole":
+        objects.remove(Need("dynamodb:GetItem", "LedgerTable", "REPORTERS-PROGRESS", None))
     assert [grant for grant in sorted(objects) if not any(covers(grant, need) for need in needed.get(role, ()))] == []
 
 

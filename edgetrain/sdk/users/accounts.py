@@ -19,7 +19,7 @@ from edgetrain.common.accounts import EMAIL, new_password
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, written
-from edgetrain.errors import UsageError, UserExists, UserNotFound
+from edgetrain.errors import NotDeployed, UsageError, UserExists, UserNotFound
 from edgetrain.sdk.users.documents import InvitedDocument, MachineDocument, PersonDocument, ResetDocument, UsersDocument
 from edgetrain.sdk.users.sign_in import MACHINE_FLOW, Machine, SignIn
 from edgetrain.storage.failures import code_of
@@ -32,6 +32,8 @@ NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 #: Cognito's errors for an invalid password, and for a name or an address that is taken.
 BAD_PASSWORD: Final = frozenset({"InvalidPasswordException", "InvalidParameterException"})
 TAKEN: Final = frozenset({"UsernameExistsException", "AliasExistsException"})
+#: Cognito's error for a missing group.
+NO_GROUP: Final = "ResourceNotFoundException"
 
 
 def add_machine(sign_in: SignIn, name: str, scopes: Sequence[str]) -> MachineDocument:
@@ -173,6 +175,7 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     Raises:
         UserNotFound: there is no user of this name.
         UsageError: the name belongs to a machine user, which needs a scope instead.
+        NotDeployed: the user pool lacks the group.
     """
     if sign_in.find_machine(name) is not None:
         # These scopes give a machine user the permissions of the group.
@@ -185,6 +188,11 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     try:
         change(UserPoolId=sign_in.pool_id, Username=name, GroupName=group)
     except ClientError as error:
+        if code_of(error) == NO_GROUP:
+            raise NotDeployed(
+                f"the user pool has no group {group}",
+                remedy="deploy this version with `edgetrain up` or `edgetrain deploy`",
+            ) from error
         if code_of(error) != "UserNotFoundException":
             raise
         raise not_found(name) from error
@@ -314,9 +322,14 @@ def _make_name_taken_error(name: str) -> UserExists:
 
 
 def _members(sign_in: SignIn, group: str) -> set[str]:
-    """Return the names of the people in a group."""
+    """Return the names of the people in a group; none if the user pool lacks the group."""
     pages = sign_in.idp.get_paginator("list_users_in_group").paginate(UserPoolId=sign_in.pool_id, GroupName=group)
-    return {user["Username"] for page in pages for user in page["Users"]}
+    try:
+        return {user["Username"] for page in pages for user in page["Users"]}
+    except ClientError as error:
+        if code_of(error) != NO_GROUP:
+            raise
+        return set()
 
 
 def _person(user: "UserTypeTypeDef", members: Mapping[str, Collection[str]]) -> PersonDocument:
