@@ -47,9 +47,6 @@ def anonymize_earlier_audience(audience: str) -> str:
     return re.sub(EARLIER_SITE_NAMES, "was trained at sites", audience)
 
 
-def is_earlier_summary_about(summary: str, device: str) -> bool:
-    """Return whether the summary of a judgement of drift that has no `only_device` is about this device."""
-    return summary.startswith(f"Device {device} ")
 
 
 def is_earlier_caveat_on_clients(caveat: str) -> bool:

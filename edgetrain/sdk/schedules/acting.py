@@ -14,9 +14,12 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule, format_time
+from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.errors import UsageError
+from edgetrain.migrations.deployment.catalogue import FORMAT
+from edgetrain.migrations.deployment.schedules import move_yardsticks
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.sdk.cloud.outputs import read_outputs, require_format
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
 from edgetrain.server.state.budget_copies import mark_restore
@@ -39,6 +42,7 @@ MIN_PAUSE_SECONDS: Final = 1
 
 def connect_schedules(session: Session) -> ScheduleStore:
     """Return the deployment's schedules."""
+    require_format(read_outputs(session.connection))
     return ScheduleStore(TableRows(session.connection.client("dynamodb"), session.federation.outputs.ledger_table))
 
 
@@ -52,6 +56,9 @@ def pause_schedules(connection: Connection) -> None:
         mark_restore(S3ObjectStore(connection.client("s3"), bucket), datetime.now(UTC))
     if (table := outputs.get("LedgerTable")) is not None:
         store = ScheduleStore(TableRows(connection.client("dynamodb"), table))
+        if outputs.get(FORMAT_OUTPUTS["rounds"]) != str(FORMAT) and bucket is not None:
+            # The pause cannot wait for the deployment that migrates the rest.
+            move_yardsticks(store.rows, S3ObjectStore(connection.client("s3"), bucket))
         for schedule in store.schedules():
             update_attention(store, MonitoringStore(store.rows), store.set_paused(schedule, datetime.now(UTC)))
 

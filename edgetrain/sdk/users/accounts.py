@@ -32,7 +32,7 @@ NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 #: Cognito's errors for an invalid password, and for a name or an address that is taken.
 BAD_PASSWORD: Final = frozenset({"InvalidPasswordException", "InvalidParameterException"})
 TAKEN: Final = frozenset({"UsernameExistsException", "AliasExistsException"})
-#: Cognito's error for a missing group. A deployment of an earlier release may lack some of the groups.
+#: Cognito's error for a missing group.
 NO_GROUP: Final = "ResourceNotFoundException"
 
 
@@ -175,7 +175,7 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     Raises:
         UserNotFound: there is no user of this name.
         UsageError: the name belongs to a machine user, which needs a scope instead.
-        NotDeployed: an earlier version is deployed, which lacks the group.
+        NotDeployed: the user pool lacks the group.
     """
     if sign_in.find_machine(name) is not None:
         # These scopes give a machine user the permissions of the group.
@@ -322,7 +322,7 @@ def _make_name_taken_error(name: str) -> UserExists:
 
 
 def _members(sign_in: SignIn, group: str) -> set[str]:
-    """Return the names of the people in a group; none if the deployment is too old to have the group."""
+    """Return the names of the people in a group; none if the user pool lacks the group."""
     pages = sign_in.idp.get_paginator("list_users_in_group").paginate(UserPoolId=sign_in.pool_id, GroupName=group)
     try:
         return {user["Username"] for page in pages for user in page["Users"]}

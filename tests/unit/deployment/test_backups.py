@@ -15,17 +15,19 @@ import pytest
 from edgetrain import __version__
 from edgetrain.common.whole_files import write_files
 from edgetrain.deployment import backups, process
-from edgetrain.deployment.backups import back_up_before_start, delete_backups, find_backups, require_backup
+from edgetrain.deployment.backups import delete_backups, find_backups
 from edgetrain.deployment.restored_copies import STAMP_TIME
 from edgetrain.errors import UsageError
+from edgetrain.migrations.folders.data_dir import back_up_before_start, require_backup
 from localcloud.durable import Row, Store
+from localcloud.durable.stopped import read_saved_stacks
 
 BODY = f"objects/ab/{'ab' * 32}"
 SITE = "accounts/111122223333"
 FILES = {BODY: b"a", f"{SITE}/{BODY}": b"b", f"{SITE}/account.json": b"{}", "key": b"c", "objects/last_start": b"1"}
 KILLED_WHILE_COPYING = """
 import os, pathlib, shutil, sys
-from edgetrain.deployment.backups import back_up_before_start
+from edgetrain.migrations.folders.data_dir import back_up_before_start
 shutil.copy2 = lambda *_: os.kill(os.getpid(), 9)
 back_up_before_start(pathlib.Path(sys.argv[1]), print).__enter__()
 """
@@ -61,7 +63,7 @@ def list_backups(data_dir):
 
 def assert_complete(backup):
     assert {name: (backup / name).read_bytes() for name in FILES} == FILES
-    assert backups.read_saved_stacks(backup)["A"].outputs == {"Release": "0.8.0"}
+    assert read_saved_stacks(backup)["A"].outputs == {"Release": "0.8.0"}
 
 
 def test_the_backup_is_complete_and_private_and_shares_only_the_bodies(data_dir):
@@ -97,6 +99,13 @@ def test_a_start_that_is_killed_leads_to_no_backup_of_converted_data(data_dir, t
         write_files(data_dir, {"objects/last_start": b"2"})
         shutil.copytree(data_dir, tmp_path / "killed")
     assert start(tmp_path / "killed") == []
+
+
+def test_a_directory_of_a_later_release_is_refused_by_name_and_unchanged(data_dir):
+    deploy(data_dir, Release="99.0.0")
+    with pytest.raises(UsageError, match=r"Edgetrain 99\.0\.0 has written .* install 99\.0\.0 or later"):
+        start(data_dir)
+    assert (list_backups(data_dir), (data_dir / "objects/last_start").read_bytes()) == ([], b"1")
 
 
 def test_a_backup_that_is_killed_is_made_again(data_dir):

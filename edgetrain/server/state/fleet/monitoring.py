@@ -174,9 +174,7 @@ class MonitoringStore:
             for version in versions:
                 partition = row_keys.dynamo_drift(task, version)
                 for key, point in self._rows.by_key(partition, DriftPoint):
-                    # Judgements of earlier releases may name a device only in the text of their summary.
-                    is_named = row.name in (*point.devices, point.only_device)
-                    if is_named or is_earlier_summary_about(point.summary, row.name):
+                    if row.name in (*point.devices, point.only_device):
                         self._rows.delete(partition, key)
         self.forget(device, task)
 
