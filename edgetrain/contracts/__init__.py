@@ -223,7 +223,6 @@ from edgetrain.contracts.terms import RoundTerms as RoundTerms
 from edgetrain.contracts.tickets import Availability as Availability
 from edgetrain.contracts.tickets import CheckIn as CheckIn
 from edgetrain.contracts.tickets import EvaluationAnswer as EvaluationAnswer
-from edgetrain.contracts.tickets import Fleet as Fleet
 from edgetrain.contracts.tickets import Heartbeat as Heartbeat
 from edgetrain.contracts.tickets import HeartbeatReply as HeartbeatReply
 from edgetrain.contracts.tickets import JoinableTask as JoinableTask

@@ -11,38 +11,25 @@ Sites enrol in the same way, and have the same rows. A *fleet* is a group of dev
 order is *renewed* when the same version is rolled out again, as for another percentage: it is then signed with a new
 sequence. *Counts* are histograms of a device's inputs and answers, and *drift* is a change in these.
 
-Earlier releases refuse unknown fields. So `optional` and `exclude_if` leave a field out of the JSON while it has its
-default, and a new field has to do the same. A `Document` is the output of a command with `--json`.
+A `Document` is the output of a command with `--json`.
 """
 
 from datetime import datetime, timedelta
 from typing import Annotated, Literal, Self, get_args
 
-from pydantic import Field, field_validator
+from pydantic import Field, field_validator, model_validator
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.drift import CountsPart, DriftState
 from edgetrain.contracts.verdicts import Comparison
 from edgetrain.contracts.waiting import WaitingCode, WaitReason
+from edgetrain.migrations.records.fleet import read_rollout_requires
 
 Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
 Base64 = Annotated[str, Field(max_length=200, pattern=r"^[A-Za-z0-9+/]+={0,2}$")]
 Reason = Annotated[str, Field(max_length=limits.DEVICE_REASON_CHARACTERS)]
-#: What a device lacks to run a version: ONNX Runtime, or a feature of a later release. "edgetrain" means that its
-#: release runs only detectors. `Rollout` lists the versions that need each feature.
-Lack = Literal[
-    "edgetrain",
-    "onnxruntime",
-    "learners",
-    "text_columns",
-    "input_kind",
-    "average_boxes",
-    "thresholds",
-    "shaped_numbers",
-    "many_objects",
-]
 #: The codes for trouble that a device reports about itself, in addition to the failure of a version.
 DeviceProblem = Literal[
     "disk_full", "disk_unwritable", "download_failed", "rollout_outdated", "rollout_invalid", "own_model"
@@ -223,25 +210,8 @@ class Rollout(Contract):
     chosen: int = Field(ge=0, description="Number of selected devices when `percent` was set, or at the last failure.")
     halts_at: int = Field(ge=1, description="Number of failed devices that halts the roll-out.")
     changed_at: str
-    # The next fields list those of the order's two versions that need something which a device may lack (`Lack`).
-    #: The order's versions that are not detectors, which earlier devices cannot run.
-    not_detectors: tuple[Version, ...] | None = optional()
-    #: Those that need ONNX Runtime.
-    onnx_models: tuple[Version, ...] | None = optional()
-    #: Those of a learner, whose `task.json` earlier devices refuse.
-    learner_models: tuple[Version, ...] | None = optional()
-    #: Those with a column of free text.
-    text_models: tuple[Version, ...] | None = optional()
-    #: Detectors that average boxes, whose `detector.json` earlier devices refuse.
-    averaging_models: tuple[Version, ...] | None = optional()
-    #: Detectors that report more than `USUAL_DETECTIONS` objects, whose `detector.json` earlier devices refuse.
-    many_object_models: tuple[Version, ...] | None = optional()
-    #: Classifiers with thresholds, which earlier devices would ignore.
-    threshold_models: tuple[Version, ...] | None = optional()
-    #: Those that predict numbers for each step or pixel.
-    shaped_models: tuple[Version, ...] | None = optional()
-    #: Those whose kind of input not every device reads, each with its name.
-    input_kinds: tuple[tuple[Version, str], ...] | None = optional()
+    #: The features that each of the order's versions requires of a device.
+    requires: dict[Version, tuple[str, ...]] = {}
     #: The `sequence` of the roll-out's first order, if the order has been renewed since.
     first_sequence: int | None = optional()
     #: Its place among the task's roll-outs and rollbacks. Rows of earlier releases lack it, and `number` then returns
@@ -253,6 +223,8 @@ class Rollout(Contract):
     halt_reason: str | None = optional()
     #: If it is a rollback: the version that the devices have left.
     rolled_back: Version | None = optional()
+
+    _read_requires = model_validator(mode="before")(read_rollout_requires)
 
     @property
     def number(self) -> int:
@@ -399,10 +371,9 @@ class ReportRow(Contract):
     device: Identifier
     report: DeviceReport
     reported_at: str
-    #: The version that it should run, if it has to be upgraded for that, and what it lacks.
-    #: Earlier releases left that out.
+    #: The version that it should run, if it has to be upgraded for that, and a feature that it lacks.
     upgrade_for: Version | None = optional()
-    lacks: Lack | None = optional()
+    lacks: str | None = optional()
 
 
 class DeviceState(Contract):

@@ -1,7 +1,6 @@
 """The *terms* of a round: everything that a client must know to make its update, which is checked against them.
 
-Clients of earlier releases refuse unknown fields. So `optional` and `exclude_if` leave a field out of the JSON while it
-has its default, and a new field has to do the same. The *spec* is the task's description in `task.json`.
+The *spec* is the task's description in `task.json`.
 """
 
 from typing import Any

@@ -144,12 +144,6 @@ class CheckIn(Contract):
         return self.model_copy(update={"private_rounds": {**self.private_rounds, run_id: taken}})
 
 
-class Fleet(Contract):
-    """The number of a task's clients, as earlier versions stored it when they opened a round."""
-
-    clients: int = Field(ge=0)
-
-
 class Poller(Contract):
     """The state table's row of a sampled client that polls the API (`edgetrain.federated.fleet.pace`)."""
 

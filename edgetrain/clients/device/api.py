@@ -4,8 +4,7 @@ A device first calls `enrol`, which registers its public key. `DeviceApi` then h
 running models (`device.py`), for training (`training.py`), and for a site (`clients/site/courier.py`). Requests carry a
 short-lived token that the device signs with its private key.
 
-A device may be newer than the deployment, which refuses unknown fields in a body (with the code `body_invalid`) but
-ignores unknown headers. So new information travels in headers, or the request is repeated without the newer fields.
+A deployment is upgraded before its clients. If it was not, its refusals say so.
 
 - An *offer* announces an update by its size and SHA-256. The API replies with URLs for the upload, and the offer is
   repeated until the API replies that the update *counts*, which means that it is accepted for the round.
@@ -58,32 +57,19 @@ from edgetrain.contracts.sites.declarations import Spending
 from edgetrain.contracts.tickets import TicketId
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
 from edgetrain.federated.fleet.purposes import Purpose
-from edgetrain.federated.fleet.software import (
-    APPLIES_THRESHOLDS,
-    AVERAGES_BOXES,
-    INPUT_KINDS,
-    READS_TEXT,
-    REPORTS_MANY_OBJECTS,
-    RUNS_ANY_MODEL,
-    RUNS_LEARNERS,
-    RUNS_ONNX,
-    SHAPES_NUMBERS,
-    USER_AGENT,
-)
+from edgetrain.federated.fleet.software import USER_AGENT
 from edgetrain.federated.fleet.tokens import new_token
 from edgetrain.federated.headers import ByteSource, MemorySource
 from edgetrain.federated.protocol.features import (
     CODE,
     FEATURES,
-    FEATURES_HEADER,
-    HISTOGRAM,
     METRICS,
     OMISSIONS,
-    PERSONAL,
+    ONNX_RUNTIME,
+    SITE_FEATURES,
     SUPPLEMENT,
-    THRESHOLDS,
 )
-from edgetrain.inputs.registry import KINDS
+from edgetrain.migrations.protocol.features import FEATURES_HEADER, explain_outdated_deployment
 
 JSON: Final = {"Content-Type": "application/json"}
 # The statuses of a request whose token is not accepted.
@@ -93,10 +79,6 @@ SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
 #: If a refused token's time is off by at least this, the API's clock is used from then on. Many devices have no battery
 #: for their own clock.
 TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
-#: The fields of a report that earlier deployments refuse, the newest first.
-LATER_REPORT_FIELDS: Final = ({"counts", "answered"}, {"problems", "refused"})
-# An `exclude` pattern of pydantic: the field `steps` of every histogram in a report. It is dropped first of all.
-STEPS_OF_COUNTS: Final = {"counts": {"counts": {"histograms": {"__all__": {"steps"}}}}}
 CONFLICT: Final = 409
 #: The API's error code, with the status `CONFLICT`, if the same token has changed something before.
 TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
@@ -163,7 +145,6 @@ class DeviceApi:
         *,
         clock: Callable[[], float] = time.time,
         transfers: Transfers | None = None,
-        say: Callable[[str], None] = lambda _message: None,
     ) -> None:
         """Prepare the calls, without sending a request.
 
@@ -173,10 +154,7 @@ class DeviceApi:
             http: sends the requests.
             clock: returns the seconds since the epoch.
             transfers: uploads and downloads files over links that may break. By default it uses `http`.
-            say: shows a message to the device's owner.
         """
-        self._say = say
-        self._has_lost_counts = False  # whether the owner has been warned that the deployment refuses the counts
         self.transfers = transfers or Transfers(http)
         self._identity = identity
         self._key = key
@@ -201,7 +179,8 @@ class DeviceApi:
         """
         known = {"If-None-Match": etag} if etag else {}
         paced = _describe_interval(every) | ({"X-May-Sleep": "yes"} if may_sleep else {})
-        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known | paced | _describe_runtimes())
+        headers = known | paced | {FEATURES_HEADER: _list_features()}
+        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, headers)
         # These fields come from headers, and apply whatever the status is.
         told = partial(
             Told,
@@ -213,28 +192,13 @@ class DeviceApi:
         if reply.status == 304:
             return told(None, etag)
         if reply.status == 404:
-            return told(None, "", refusal=_problem(reply.body)[1])
+            return told(None, "", refusal=_problem(reply)[1])
         return told(self._read(DeviceModel, _require_success(reply)), reply.headers.get("etag", ""))
 
     def report(self, report: DeviceReport) -> None:
-        """Report the device's state. Raises as `model` does.
-
-        If an earlier deployment refuses the body, it is sent again with fewer and fewer of the newer fields.
-        """
-        post = partial(self._call, "POST", "/device/reports", headers=JSON | _describe_runtimes())
-        reply = post(report.model_dump_json().encode())
-        if _problem(reply.body)[0] == "body_invalid" and report.counts is not None:
-            reply = post(report.model_dump_json(exclude=STEPS_OF_COUNTS).encode())
-        omitted = set[str]()
-        for fields in LATER_REPORT_FIELDS:
-            if _problem(reply.body)[0] == "body_invalid" and (sent := fields & report.model_dump().keys()):
-                omitted |= sent
-                reply = post(report.model_dump_json(exclude=omitted).encode())
-        # The owner is warned only once, and not at every report.
-        if "counts" in omitted and not self._has_lost_counts:
-            self._has_lost_counts = True
-            self._say("the deployment does not accept this device's counts: its operator has to upgrade it")
-        _require_success(reply)
+        """Report the device's state. Raises as `model` does."""
+        headers = JSON | {FEATURES_HEADER: _list_features()}
+        _require_success(self._call("POST", "/device/reports", report.model_dump_json().encode(), headers))
 
     def feedback(self, sighting: Sighting, image: bytes) -> None:
         """Send an image with the model's detections, so that a reviewer can correct them. Raises as `model` does."""
@@ -273,12 +237,8 @@ class DeviceApi:
         """
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
         # The owner's permissions are sent as features too, next to those that this release supports.
-        features = {
-            *FEATURES,
-            *(CODE + code for code in codes),
-            *([METRICS, OMISSIONS, SUPPLEMENT] if shares_metrics else []),
-        }
-        query = urlencode({"task": task, **values, "features": ",".join(sorted(features))})
+        allowed = [*(CODE + code for code in codes), *([METRICS, OMISSIONS, SUPPLEMENT] if shares_metrics else [])]
+        query = urlencode({"task": task, **values, "features": _list_features(allowed)})
         headers = _describe_interval(every)
         if data_changed_at is not None:
             headers["X-Data-Changed"] = f"{data_changed_at:.3f}"
@@ -329,8 +289,7 @@ class DeviceApi:
         refuse the work. It also raises the errors of `model`.
         """
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
-        features = f"{OMISSIONS},{SUPPLEMENT},{HISTOGRAM},{THRESHOLDS},{PERSONAL}"
-        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: features}))
+        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: ",".join(sorted(SITE_FEATURES))}))
         if reply.status == 204:
             return None
         try:
@@ -362,22 +321,14 @@ class DeviceApi:
         else:
             self.transfers.upload(offer, MemorySource(update) if isinstance(update, bytes) else update)
 
-    def site_declare(self, declaration: SiteDeclaration) -> Spending | None:
+    def site_declare(self, declaration: SiteDeclaration) -> Spending:
         """Tell the operator what the site's policy requires of a run. Raises as `model` does.
 
         Returns:
             What the site has declared as spent before, if the declaration lacks some of it, and otherwise an empty
-                spending. None if the deployment is too old to understand the declaration.
+                spending.
         """
-        path = "/device/site/declaration"
-        reply = self._call("POST", path, declaration.model_dump_json().encode(), JSON)
-        if _problem(reply.body)[0] == "body_invalid":  # an earlier deployment may know all but these fields
-            earlier = declaration.model_dump_json(
-                exclude={"tasks": {"__all__": {"min_steps"}}, "site_cost": True, "confirmations": True}
-            )
-            reply = self._call("POST", path, earlier.encode(), JSON)
-        if reply.status == 404 or _problem(reply.body)[0] == "body_invalid":
-            return None
+        reply = self._call("POST", "/device/site/declaration", declaration.model_dump_json().encode(), JSON)
         return Spending() if _require_success(reply).status == 204 else self._read(Spending, reply)
 
     def site_leave(self) -> None:
@@ -387,10 +338,7 @@ class DeviceApi:
     # --- shared by all requests
 
     def _offer(self, path: str, message: Contract, part_bytes: int | None) -> UpdateReply:
-        """Post an offer or a site's answer, and return the API's reply.
-
-        The size of the upload's parts is a header, which earlier deployments ignore. They would refuse a new field.
-        """
+        """Post an offer or a site's answer, and return the API's reply."""
         headers = JSON | ({} if part_bytes is None else {"X-Part-Bytes": str(part_bytes)})
         return self._read(
             UpdateReply, _require_success(self._call("POST", path, message.model_dump_json().encode(), headers))
@@ -414,7 +362,7 @@ class DeviceApi:
         reply = self._send(method, path, body, headers)
         if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
             reply = self._send(method, path, body, headers)
-        if reply.status in REFUSED and not _problem(reply.body)[0]:  # API Gateway's own errors have no code
+        if reply.status in REFUSED and not _problem(reply)[0]:  # API Gateway's own errors have no code
             raise DeviceRefused(
                 f"the API rejects this device ({reply.status}): "
                 f"it was revoked, or {self._identity.api} belongs to another deployment"
@@ -470,7 +418,6 @@ def enrol(
         ApiUnavailable: there is no answer now.
     """
     body = EnrolmentRequest(code=code, public_key=public_pem(key.public_key()), wake=wake).model_dump_json().encode()
-    # This is a header, because earlier APIs refuse an unknown field.
     headers = {**JSON, "X-Enrolling": "site"} if is_site else JSON
     reply = _require_success(http.request("POST", f"{api}/device/enrolment", headers, body))
     try:
@@ -484,30 +431,18 @@ def _describe_interval(every: float | None) -> dict[str, str]:
     return {} if every is None else {"X-Poll-Seconds": f"{min(every, limits.DEVICE_MAX_POLL_SECONDS):g}"}
 
 
-def _describe_runtimes() -> dict[str, str]:
-    """Return the headers that say which models this device can run. Each constant is a dict with one header.
-
-    They are not cached, because ONNX Runtime may be installed while the device runs.
-    """
-    kinds = {INPUT_KINDS: ",".join(name for kind in KINDS for name in (kind.name, *kind.features))}
-    return (
-        RUNS_ANY_MODEL
-        | RUNS_LEARNERS
-        | READS_TEXT
-        | AVERAGES_BOXES
-        | REPORTS_MANY_OBJECTS
-        | APPLIES_THRESHOLDS
-        | SHAPES_NUMBERS
-        | kinds
-        | (RUNS_ONNX if find_spec("onnxruntime") else {})
-    )
+def _list_features(allowed: Collection[str] = ()) -> str:
+    """Return a device's features with commas between them, including those that its owner has `allowed`."""
+    # This is not cached, because ONNX Runtime may be installed while the device runs.
+    installed = [ONNX_RUNTIME] if find_spec("onnxruntime") else []
+    return ",".join(sorted({*FEATURES, *installed, *allowed}))
 
 
 def _require_success(reply: Answer) -> Answer:
     """Return the answer if the request succeeded, otherwise raise its error."""
     if 200 <= reply.status < 300:
         return reply
-    code, reason = _problem(reply.body)
+    code, reason = _problem(reply)
     if reply.status == 429 or reply.status >= 500:
         raise ApiUnavailable(f"the API is temporarily unavailable ({reply.status}: {reason})")
     raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=code)
@@ -529,18 +464,19 @@ def _read_seconds(reply: Answer, header: str, default: float) -> float:
 
 def _was_used(reply: Answer) -> bool:
     """Return whether the request's token has changed something before."""
-    return reply.status == CONFLICT and _problem(reply.body)[0] == TOKEN_USED
+    return reply.status == CONFLICT and _problem(reply)[0] == TOKEN_USED
 
 
-def _problem(body: bytes) -> tuple[str, str]:
+def _problem(reply: Answer) -> tuple[str, str]:
     """Return the code and message of an error's body.
 
     The code is empty for API Gateway's own errors, and for any body that is not an error.
     """
     try:
-        problem: Any = json.loads(body)
+        problem: Any = json.loads(reply.body)
         if "error" in problem:
-            return str(problem["error"]["code"]), str(problem["error"]["message"])
+            code = str(problem["error"]["code"])
+            return code, explain_outdated_deployment(code, reply.headers) or str(problem["error"]["message"])
         return "", str(problem["message"])
     except ValueError, LookupError, TypeError:
         return "", "no reason given"

@@ -122,7 +122,7 @@ def open_device(
         try:
             yield Device(
                 task=task,
-                api=DeviceApi(identity, key, http, transfers=Transfers(http, say), say=say),
+                api=DeviceApi(identity, key, http, transfers=Transfers(http, say)),
                 models=models,
                 queue=queue,
                 health=HealthMonitor(task_folder, disk),

@@ -46,6 +46,7 @@ from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle, f
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise, list_measurement_steps
+from edgetrain.migrations.protocol.masks import wants_noisy_tally
 from edgetrain.models.runtime.steps import examples_trained, steps_of
 
 
@@ -335,7 +336,7 @@ def choose_metrics_noise(policy: SitePolicy, terms: SiteTerms) -> float | None:
         return None
     # A noisy tally has zeros in place of most counts. In a masked sum with exact tallies, those counts would come
     # from the other sites only, and so could reveal a single site's.
-    return get_metrics_noise(policy, terms.task) if terms.masks is None or terms.wants_noisy_tally else None
+    return get_metrics_noise(policy, terms.task) if terms.masks is None or wants_noisy_tally(terms) else None
 
 
 def draws_noise(policy: SitePolicy, order: SiteOrder) -> bool:

@@ -53,6 +53,7 @@ from edgetrain.federated.privacy.noisy_scores import (
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.federated.sums.omissions import encode_omissions
+from edgetrain.migrations.protocol.masks import wants_noisy_tally
 from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.lacking_examples import correct_metrics, count_wrong, find_factors
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_tally_of
@@ -194,7 +195,7 @@ class Turns:
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
             # The client's own weights; None unless the run is personalised.
             personal = state_files.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
-            shares_omissions = model.wants_omissions and not has_budget and not order.terms.wants_noisy_tally
+            shares_omissions = model.wants_omissions and not has_budget and not wants_noisy_tally(order.terms)
             omissions = count_omissions(examples, model.terms, allowed) if shares_omissions else None
             try:
                 result, tested = _measure_exactly(
@@ -206,7 +207,7 @@ class Turns:
         # one masked sum need the same layout, so this client does the same.
         # This never replaces the owner's noise with 0. There is an exact tally only if the policy shares `metrics`, and
         # a `metrics_noise` only if it shares `noisy_metrics`. `SitePolicy` refuses a task that has both.
-        if order.terms.wants_noisy_tally and result.tally is not None:
+        if wants_noisy_tally(order.terms) and result.tally is not None:
             metrics_noise = 0.0  # the exact tally is replaced by that histogram
         if metrics_noise is not None:
             result = result.model_copy(
@@ -377,7 +378,7 @@ def _measure_exactly(
         is_wanted = order.model is not None and order.model.wants_supplement
         histogram = None
         # With `wants_noisy_tally`, the caller replaces this tally.
-        is_counted = order.wants_histogram and not order.terms.wants_noisy_tally and has_histogram(program.spec)
+        is_counted = order.wants_histogram and not wants_noisy_tally(order.terms) and has_histogram(program.spec)
         if is_counted and not isinstance(program, SelfTrainingProgram):
             histogram = _count_histogram(program, base, examples)
         shared_tally = encode_tally(

@@ -59,16 +59,15 @@ class Declaring:
     def __init__(self, store: ObjectStore, log: AuditLog) -> None:
         self._store = store
         self._log = log
-        # The last declaration that this object has handled, even if the operator could not accept it.
+        # The last declaration that this object has handled.
         self._offered: SiteDeclaration | None = None
 
     def keep_current(
-        self, policy: SitePolicy, send: Callable[[SiteDeclaration], Spending | None], *, again: bool = False
+        self, policy: SitePolicy, send: Callable[[SiteDeclaration], Spending], *, again: bool = False
     ) -> None:
         """Send the declaration if it has changed, or in any case with `again`.
 
-        `send` returns what the operator remembers as spent, or None if the deployment is too old for declarations. This
-        object then does not try the same one again, but it is not stored as sent.
+        `send` returns what the operator remembers as spent.
         """
         key = public_key(self._store) if policy.peers else None
         has_budget = policy.max_example_epsilon is not None or policy.max_epsilon is not None
@@ -81,8 +80,8 @@ class Declaring:
         # The stored copy keeps a new process from sending the same declaration again. But a backup has an old copy next
         # to its old log, so a site with a budget has to ask.
         is_first = has_budget and self._offered is None
-        if (again or is_first or current != stored) and (remembered := send(current)) is not None:
-            self._compare(policy, current, remembered)
+        if again or is_first or current != stored:
+            self._compare(policy, current, send(current))
             self._store.put(layout.DECLARATION, current.model_dump_json().encode())
         self._offered = current
 

@@ -18,7 +18,6 @@ from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.common.p256 import new_key, private_pem, read_private
 from edgetrain.contracts import AuditRecord, SitePolicy
-from edgetrain.contracts.earlier_wordings import advise_site_after_earlier_refusal
 from edgetrain.errors import ApiRefused, DeviceRefused, SiteInvalid
 from edgetrain.storage.base import ObjectStore, find_record
 
@@ -41,8 +40,7 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
             http, check_api_url(policy.api or ""), code, read_private(store.get(layout.KEY_FILE)), wake, is_site=True
         )
     except ApiRefused as error:
-        # An API of an earlier release words its refusal for a device, so its advice is replaced by that for a site.
-        raise SiteInvalid(advise_site_after_earlier_refusal(str(error))) from error
+        raise SiteInvalid(str(error)) from error
     AuditLog(store).append(
         AuditRecord(event="joined", policy=policy.sha256, reason=f"as {identity.name} at {identity.api}")
     )

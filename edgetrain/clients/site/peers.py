@@ -62,8 +62,8 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
             "after a change of keys, the operator has to start a new run",
             code="masks",
         )
-    # The step that makes a personal model is left out of the context. It sends nothing, and a peer with an earlier
-    # release gets terms without it, but has to derive the same masks.
+    # The step that makes a personal model is left out of the context. It sends nothing, and a peer without the feature
+    # `personal` gets terms without it, but has to derive the same masks.
     # That step is part of `alone`, which says how a site repeats the run's training with only its own data.
     terms = order.terms.model_copy(update={"alone": order.terms.alone and order.terms.alone.drop_local_step()})
     parts = [group, terms.model_dump(mode="json"), *_chosen(store, order.model)]

@@ -9,7 +9,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
-from edgetrain.contracts.devices import DeviceHealth, DeviceState, Lack, VersionFailure
+from edgetrain.contracts.devices import DeviceHealth, DeviceState, VersionFailure
 from edgetrain.contracts.listed.fields import same_as
 from edgetrain.contracts.tickets import RunShare
 
@@ -33,8 +33,9 @@ class DeviceModelEntry(DeviceHealth, Document):
         default=None,
         description="A version that it cannot run until Edgetrain is upgraded on it, or it gets what it `lacks`.",
     )
-    # What the device needs for that version: ONNX Runtime, a later Edgetrain, or a feature of one.
-    lacks: Lack | None = None
+    lacks: str | None = Field(
+        default=None, description="A feature that this version requires; `edgetrain` if its release gets no work."
+    )
 
 
 class DeviceTraining(Document):

@@ -58,10 +58,7 @@ def too_few_masked(count: int, fewest: int) -> str:
 
 
 class KeeperTerms(Contract):
-    """A keeper's public key, the smallest cohort that its owner allows, and the newest context that it knows.
-
-    Earlier keepers name only their key.
-    """
+    """A keeper's public key, the smallest cohort that its owner allows, and the newest context that it knows."""
 
     key: KeeperKey
     fewest: int = Field(default=2, ge=2)

@@ -7,14 +7,11 @@ and sends a `WakeMessage` to a site in an AWS account; a site on a server polls 
 The *work* is one of four kinds: `train` in a round, `evaluate` a run's last model, or answer a question about the
 site's tables (`columns` or `tally`). To *wake* a site is to invoke a Lambda function in its account. Masks are derived
 from a *nonce*, which differs between runs and between kinds of work.
-
-Sites are upgraded by their owners, and an earlier release refuses a message with an unknown field. So `optional` and
-`exclude_if` leave fields out while they have their defaults, and two facts travel as *marks* inside existing strings.
 """
 
 from typing import Annotated, Final, Literal
 
-from pydantic import AwareDatetime, Field
+from pydantic import AwareDatetime, Field, model_validator
 
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
@@ -28,17 +25,11 @@ from edgetrain.contracts.sites.descriptions import TallyQuestion
 from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.tickets import OpenRound, StoredFile, TaskFile, Ticket, TicketId, UpdateOffer
 from edgetrain.contracts.training_settings import ClientSettings
+from edgetrain.migrations.records.fleet import read_invitation
 
 #: The beginning of the name of each function that wakes a site.
 #: The operator's role may invoke no other function of other accounts.
 WAKE_PREFIX: Final = "edgetrain-site-"
-#: Whether the mask keeper is in the operator's account -> the first character of an invitation's code. A code without a
-#: mark never begins with one of these digits. A new field instead would make earlier sites refuse every invitation.
-KEEPER_MARKS: Final = {True: "0", False: "1"}
-#: The nonce begins with this if some sites add noise to their tallies, so that all send the counts of a noisy tally.
-#: The masks are derived from the nonce, so a tally with the usual layout never enters such a sum. A new field instead
-#: would make earlier sites refuse the work.
-NOISY_TALLY_MARK: Final = "0" * 12
 
 
 class InvitedTask(Contract):
@@ -57,20 +48,18 @@ class Invitation(Contract):
     # The id of the operator's AWS account, and the URL of the operator's API.
     operator: Account
     api: str
-    code: str = Field(
-        description="It begins with 0 if the mask keeper is in the operator's account, and with 1 if it is in another."
-    )
+    code: str
     expires_at: AwareDatetime
     tasks: Annotated[dict[Identifier, InvitedTask], Field(min_length=1)]
     mask_keeper: KeeperKey | None = Field(description="The public key of the deployment's mask keeper, if it has one.")
+    keeper_is_operators: bool | None = Field(
+        default=None, description="Whether that keeper is in the operator's own account; null if that is unknown."
+    )
     epsilon: float | None = optional(
         "The `max_example_epsilon` that the operator proposes.", ge=MIN_BUDGET, le=MAX_EXAMPLE_EPSILON
     )
 
-    @property
-    def keeper_is_operators(self) -> bool | None:
-        """Return whether the mask keeper is in the operator's own account; None if the invitation does not say."""
-        return next((is_own for is_own, mark in KEEPER_MARKS.items() if self.code.startswith(mark)), None)
+    _read_stored = model_validator(mode="before")(read_invitation)
 
 
 class SiteRow(Contract):
@@ -86,7 +75,7 @@ class SiteRow(Contract):
     joined_at: str
     left_at: str | None = None
     suspended_at: str | None = optional("Since when an operator has suspended it.")
-    declared: SiteDeclaration | None = optional("What a run must bring. Sites of earlier versions do not say.")
+    declared: SiteDeclaration | None = optional("What a run must bring, once the site has declared it.")
     earlier_spending: Spending | None = optional("What was declared under this name, if `declared` lacks some of it.")
 
     @property
@@ -127,7 +116,7 @@ class Alone(Contract):
     )
 
     def drop_local_step(self) -> "Alone | None":
-        """Return these settings for a site whose release lacks `personal`; None if they ask only for the local step."""
+        """Return these settings for a site without the feature `personal`; None if they ask only for the local step."""
         return Alone(rounds=self.rounds, settings=self.settings) if self.is_comparable else None
 
 
@@ -147,11 +136,6 @@ class SiteTerms(Contract):
     def has_same_work(self, other: "SiteTerms") -> bool:
         """Return whether both terms ask for the same answer, that is, are equal except for `alone`."""
         return self.model_copy(update={"alone": other.alone}) == other
-
-    @property
-    def wants_noisy_tally(self) -> bool:
-        """Return whether the masked tallies may have only the counts of a noisy one, because some sites add noise."""
-        return self.masks is not None and self.masks.nonce.startswith(NOISY_TALLY_MARK)
 
 
 class SiteVisit(Contract):

@@ -63,8 +63,7 @@ class DeclaredTask(Contract):
 
     needs_keeper: bool = Field(default=False, description="Whether updates leave only with masks for the mask keeper.")
     min_sites: int | None = optional("The fewest sites in a masked sum, if that is more than two.", ge=1)
-    # "Earlier sites" are those that run an earlier release of Edgetrain.
-    min_steps: int | None = optional("The fewest training steps of an update. Earlier sites do not declare it.", ge=1)
+    min_steps: int | None = optional("The fewest training steps of an update, if the site declares them.", ge=1)
     metrics_noise: float | None = optional(
         "If it shares only metrics with noise: the standard deviation of the noise in each count.",
         ge=MIN_EXAMPLE_NOISE,

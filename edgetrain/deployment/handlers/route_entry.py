@@ -24,10 +24,12 @@ from typing import Any, Final
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from edgetrain import __version__
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import Contract
 from edgetrain.deployment.handlers.lambda_runtime import PROMPT, Handler, Telemetry, client
 from edgetrain.errors import PictureInvalid, RequestRefused, ServiceBusy, TokenRefused, TransientError
+from edgetrain.migrations.protocol.features import RELEASE_HEADER
 from edgetrain.server.api.http import CHANGES_TABLE, NO_STORE, OF_SITES, Request, Response
 from edgetrain.server.api.messages import ErrorReply, Problem
 from edgetrain.server.api.refusals import status_of
@@ -59,7 +61,9 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
         except RequestRefused as error:
             code = error.code
             response = refusal(error.code, str(error), retry_after=error.retry_after)
-            response = replace(response, headers={**response.headers, **error.headers})
+            # By the release, a device or a site tells whether it was upgraded before this deployment.
+            release = {RELEASE_HEADER: __version__} if "/device/" in event.get("routeKey", "") else {}
+            response = replace(response, headers={**response.headers, **error.headers, **release})
         except PictureInvalid as error:
             code = error.code
             response = refusal(error.code, str(error))

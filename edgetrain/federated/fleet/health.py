@@ -16,7 +16,8 @@ from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, DeviceState, Health, RefusalCause, RefusedInput
 from edgetrain.contracts.drift import DriftState, SourceRow
 from edgetrain.federated.fleet.drift_words import describe_drift
-from edgetrain.federated.fleet.rollouts import LACKS, version_for
+from edgetrain.federated.fleet.rollouts import advise_upgrade, version_for
+from edgetrain.federated.protocol.features import EDGETRAIN
 from edgetrain.notes import Note, has_code
 
 #: For this time after a roll-out has changed, a device may still report its old version, because it may have polled
@@ -119,12 +120,14 @@ def list_causes(row: ReportRow, rollout: Rollout | None) -> list[str]:
 def _list_faults(row: ReportRow, rollout: Rollout | None) -> list[str]:
     """Return what is wrong with a device itself, and not with its input."""
     problems = [PROBLEMS[problem] for problem in row.report.problems]
+    assigned = None if rollout is None else version_for(rollout, row.device)
+    # What it has lacked for another version no longer counts.
+    if row.lacks is not None and (row.lacks == EDGETRAIN or row.upgrade_for == assigned):
+        return [advise_upgrade(assigned, row.lacks), *problems]
     if rollout is None:
         return problems
-    assigned = version_for(rollout, row.device)
-    faults = [*_list_version_faults(row, rollout, assigned), *problems]
-    # A device installs its version before it reports, so a late report with another version shows a failure. Devices
-    # with earlier releases of Edgetrain report no reason for it.
+    faults = [*_list_version_faults(row, rollout), *problems]
+    # A device installs its version before it reports, so a late report with another version shows a failure.
     is_due = datetime.fromisoformat(row.reported_at) > datetime.fromisoformat(rollout.changed_at) + INSTALLING_TIME
     if not faults and is_due and assigned not in {None, row.report.version}:
         return [f"it has not installed version {assigned}: its log has the reason"]
@@ -140,16 +143,8 @@ def _summarize_drift(source: SourceRow | None) -> tuple[DriftState | None, str |
     return source.drift.state, f"it {describe_drift(source.drift)}"
 
 
-def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None) -> list[str]:
+def _list_version_faults(row: ReportRow, rollout: Rollout) -> list[str]:
     """Return why a version of this roll-out does not run. What concerned an earlier roll-out no longer counts."""
-    # `upgrade_for` is a version that the device cannot run, and `lacks` says why. Earlier releases stored no `lacks`,
-    # and their only reason was a device that runs only detectors. The braces in `LACKS` stand for the device.
-    if assigned is not None and row.upgrade_for == assigned:
-        if row.lacks == "onnxruntime":
-            return [f"install onnxruntime on it: version {assigned} is an ONNX model"]
-        if row.lacks in LACKS:
-            return [f"upgrade Edgetrain on it: version {assigned} {LACKS[row.lacks].format('it')}"]
-        return [f"upgrade Edgetrain on it: it runs only detectors, and version {assigned} is not one"]
     failure = row.report.failure
     # The *order* is the roll-out's signed instruction to devices, and gets a new sequence number at each renewal.
     # `has_order` accepts the numbers of the first order and of all renewals.

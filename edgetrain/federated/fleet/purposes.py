@@ -2,7 +2,7 @@
 
 Reading requests share one token for some minutes; each changing request has its own.
 
-The purpose is a prefix of the token's id: older deployments accept such a token, but would refuse an unknown claim.
+The purpose is a prefix of the token's id.
 """
 
 import uuid
@@ -20,6 +20,6 @@ def new_id(purpose: Purpose | None) -> str:
 def purpose_of(token_id: str) -> Purpose | None:
     """Return the purpose of the token with this id.
 
-    None: earlier versions of devices set no purpose, and their tokens are valid for both.
+    A client need not set one, and its token is then valid for both.
     """
     return next((purpose for purpose in get_args(Purpose) if token_id.startswith(f"{purpose}-")), None)

@@ -9,37 +9,13 @@ again, as for another percentage. Operators see the roll-out's `number` instead,
 """
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection
 from datetime import datetime
 
 from edgetrain import limits
 from edgetrain.contracts import DeviceReport, Rollout, VersionFailure
-from edgetrain.contracts.devices import Lack
 from edgetrain.federated.fleet.selection import Candidates, count_selected, make_selector, select
-from edgetrain.federated.fleet.software import (
-    APPLIES_THRESHOLDS,
-    AVERAGES_BOXES,
-    INPUT_KINDS,
-    READS_TEXT,
-    REPORTS_MANY_OBJECTS,
-    RUNS_ANY_MODEL,
-    RUNS_LEARNERS,
-    RUNS_ONNX,
-    SHAPES_NUMBERS,
-    has_headers,
-)
-
-#: What is said about a version that a device cannot run before an upgrade. The braces stand for the device. The lacks
-#: "onnxruntime" and "edgetrain" have no entry, because their messages have another form.
-LACKS: Mapping[Lack | None, str] = {
-    "text_columns": "has a column of free text, which {} cannot read",
-    "input_kind": "takes a kind of input that {} cannot read",
-    "learners": "has trees or another learner, which {} does not know",
-    "average_boxes": "averages overlapping boxes, which {} cannot do",
-    "many_objects": f"reports more than {limits.USUAL_DETECTIONS} objects in an image, which {{}} cannot do",
-    "thresholds": "decides its classes by thresholds, which {} cannot do",
-    "shaped_numbers": "predicts numbers for each step or pixel, which {} cannot do",
-}
+from edgetrain.federated.protocol.features import EDGETRAIN, MANY_OBJECTS, ONNX_RUNTIME, TASK_FORMAT_2, list_lacking
 
 
 def set_percent(rollout: Rollout, percent: int, candidates: Candidates, now: datetime) -> Rollout:
@@ -67,48 +43,25 @@ def version_for(rollout: Rollout, device: str) -> int | None:
     return order.version if rollout.state == "ROLLING" and make_selector(rollout)(device) else order.previous
 
 
-def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack | None:
-    """Return what the device that sent these headers lacks to run its version, or None if it can run it.
+def find_lack(rollout: Rollout | None, device: str, features: Collection[str]) -> str | None:
+    """Return a feature that a device lacks to run its version, or None if it has all that are required."""
+    version = None if rollout is None else version_for(rollout, device)
+    required = () if rollout is None or version is None else rollout.requires.get(version, ())
+    return next(iter(list_lacking(required, features)), None)
 
-    The names in `headers` are in lower case.
-    """
-    version = version_for(rollout, device)
-    # The roll-out lists its versions that need some ability, and a device announces each of its abilities in a header
-    # (`software.py`).
-    if version in (rollout.onnx_models or ()) and not has_headers(headers, RUNS_ONNX):
-        return "onnxruntime"
-    if version in (rollout.not_detectors or ()) and not has_headers(headers, RUNS_ANY_MODEL):
-        return "edgetrain"
-    known = [name.strip() for name in headers.get(INPUT_KINDS.lower(), "").split(",")]
-    if any(marked == version and kind not in known for marked, kind in rollout.input_kinds or ()):
-        return "input_kind"
-    needs: dict[Lack, tuple[tuple[int, ...] | None, Mapping[str, str]]] = {
-        "learners": (rollout.learner_models, RUNS_LEARNERS),
-        "text_columns": (rollout.text_models, READS_TEXT),
-        "average_boxes": (rollout.averaging_models, AVERAGES_BOXES),
-        "many_objects": (rollout.many_object_models, REPORTS_MANY_OBJECTS),
-        "thresholds": (rollout.threshold_models, APPLIES_THRESHOLDS),
-        "shaped_numbers": (rollout.shaped_models, SHAPES_NUMBERS),
+
+def advise_upgrade(version: int | None, lack: str) -> str:
+    """Return what has to be done on a device that lacks a feature for a version, for its owner and for the operator."""
+    if lack == EDGETRAIN:
+        return "upgrade Edgetrain on the device: its release gets no further versions or rounds from this deployment"
+    if lack == ONNX_RUNTIME:
+        return f"run `pip install onnxruntime` on the device: version {version} is an ONNX model"
+    reasons = {
+        TASK_FORMAT_2: "has a format that it cannot read",
+        MANY_OBJECTS: f"reports more than {limits.USUAL_DETECTIONS} objects in an image, which it cannot do",
     }
-    for lack, (versions, wanted) in needs.items():
-        if version in (versions or ()) and not has_headers(headers, wanted):
-            return lack
-    return None
-
-
-def upgrade_advice(task: str, version: int | None, lack: Lack | None) -> str:
-    """Return the message for a device that cannot run its version."""
-    if lack == "onnxruntime":
-        return (
-            f"version {version} of task {task} is an ONNX model, and this device has no ONNX Runtime: "
-            "run `pip install onnxruntime` on it, and upgrade Edgetrain if that does not help"
-        )
-    if lack in LACKS:
-        return f"version {version} of task {task} {LACKS[lack].format('this device')}: upgrade Edgetrain on it"
-    return (
-        f"version {version} of task {task} is not a detector, and this device runs only detectors: "
-        "upgrade Edgetrain on it"
-    )
+    reason = reasons.get(lack, f"requires the feature {lack}, which it lacks")
+    return f"upgrade Edgetrain on the device: version {version} {reason}"
 
 
 def renumber_failure(failure: VersionFailure | None, rollout: Rollout | None) -> VersionFailure | None:

@@ -38,6 +38,7 @@ from edgetrain.federated.masking.seeds import encode_context, encode_public_key,
 from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.weights import split_into_chunks
+from edgetrain.migrations.protocol.masks import list_context_versions
 
 
 class AnsweredRounds(Protocol):
@@ -131,14 +132,12 @@ class Keeper:
         # Only the fields of `MaskedRound` are kept, so that questions for different parts of a sum compare as equal.
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
-            # Clients of earlier releases bind their seeds to version 1 of the context, so that is tried too. It does
-            # not name `masked_bytes`, but it names the noise, which `masks` adds only to numbers of 8 bytes.
-            as_version_1 = asked.model_copy(update={"version": 1})
+            versions = list_context_versions(asked)
             opened = {}
             for client, sealed in asked.seeds.items():
                 contexts = (
                     encode_context(terms, terms.run_id, terms.round, client, terms.masked_bytes, terms.noise)
-                    for terms in (asked, as_version_1)
+                    for terms in versions
                 )
                 opened[client] = next(
                     filter(None, (open_seed(sealed, self._key, context) for context in contexts)), None

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from edgetrain.common.p256 import PrivateKey, PublicKey
 from edgetrain.contracts import MaskedRound, Masks
 from edgetrain.federated.masking.streams import SEED_BYTES
+from edgetrain.migrations.protocol.masks import encode_first_context
 
 SUITE: Final = hpke.Suite(hpke.KEM.P256, hpke.KDF.HKDF_SHA256, hpke.AEAD.AES_128_GCM)
 #: The beginning of every context, which separates it from any other use of the key.
@@ -29,8 +30,7 @@ def encode_context(
 ) -> bytes:
     """Return the context to which a client binds its seed.
 
-    Slashes separate its parts, and no part contains one. Version 1 lacks the `size`, and has the `noise` only if there
-    is any. Later versions name themselves, and always have both.
+    Slashes separate its parts, and no part contains one.
 
     Args:
         asked: The run's terms for masks, as the client (`Masks`) or the keeper (`MaskedRound`) gets them. `nonce`
@@ -42,14 +42,10 @@ def encode_context(
         size: The bytes of a masked number.
         noise: The standard deviation of the noise that the keeper must add, in steps of the fixed-point sum, or None.
     """
-    parts = [asked.nonce, run_id, round_number, client, asked.fewest]
+    parts = [asked.nonce, run_id, str(round_number), client, str(asked.fewest)]
     if asked.version == 1:
-        parts = [PURPOSE, *parts]
-        if noise is not None:
-            parts.append(noise)
-    else:
-        parts = [f"{PURPOSE} {asked.version}", *parts, str(size), noise or 0]
-    return "/".join(map(str, parts)).encode()
+        return encode_first_context(parts, noise)
+    return "/".join([f"{PURPOSE} {asked.version}", *parts, str(size), str(noise or 0)]).encode()
 
 
 def encode_public_key(key: PrivateKey) -> str:

@@ -1,9 +1,9 @@
-"""The features that a round requires of its clients, so that no client gets work that it would misread.
+"""The features that a piece of work requires, so that no client trains or predicts with what it would misread.
 
-Devices and sites are upgraded later than the cloud, and an older one might ignore a newer setting and train wrongly. So
-everything that the first clients did not know is a *feature*, with a name. A client lists the features that it has
-(`FEATURES`), a round lists those that it needs (`list_required_features`), and a client that lacks one is left out
-(docs/reference/protocol.md).
+A client that ignored a setting would train or answer wrongly. Browsers and other people's clients do not implement
+everything, and devices and sites are upgraded later than the cloud. So whatever a client may lack is a *feature*, with
+a name. A client lists the features that it has (`FEATURES`), and a ticket or a rolled-out version lists those that it
+`requires`. A client that lacks one does not get that work (docs/reference/protocol.md).
 
 A *trainer* is a task's own training code, and a *learner*, such as boosted trees, learns from sums over the examples. A
 strategy's *client side* is its part that runs on clients. *Masks* hide an update in secure aggregation. `AVERAGE_BOXES`
@@ -12,12 +12,13 @@ outputs are rounded to bytes.
 """
 
 from collections.abc import Collection
-from typing import Any, Final, get_args
+from typing import Final, get_args
 
+from edgetrain import limits
 from edgetrain.contracts import (
     ClientSettings,
     ClientSideName,
-    Masks,
+    DetectorSpec,
     OpenRound,
     OptimizerName,
     RoundTerms,
@@ -29,16 +30,25 @@ from edgetrain.contracts.metrics import OVERLAPS
 from edgetrain.contracts.tasks import AVERAGE_BOXES, ROUNDED_FEATURES
 from edgetrain.inputs.declarations import find_kind, find_settings
 from edgetrain.inputs.registry import KINDS
+from edgetrain.migrations.protocol.features import OUTDATED
 
-#: The client settings that every client has known from the first version on. Any other is a feature of the same name.
+#: The client settings that every client knows. Any other is a feature of the same name.
 BASELINE_SETTINGS: Final = frozenset(
     {"epochs", "steps", "batch_size", "full_batch", "shuffle", "optimizer", "learning_rate", "schedule"}
     | {"proximal_mu", "clip_norm"}
 )
 #: The same for optimizers and formats of updates.
 BASELINE_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
-#: The features that are assumed for clients that are too old to list theirs.
-LEGACY_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
+#: The client reads a `task.json` whose `format` is 2.
+TASK_FORMAT_2: Final = "task_format_2"
+#: The device runs models other than detectors.
+ANY_MODEL: Final = "any_model"
+#: The device has ONNX Runtime, which runs the versions of a trainer.
+ONNX_RUNTIME: Final = "onnxruntime"
+#: The device accepts a `max_detections` above `limits.USUAL_DETECTIONS`.
+MANY_OBJECTS: Final = "many_objects"
+#: What a device lacks if its release gets no work at all.
+EDGETRAIN: Final = "edgetrain"
 #: The client can encrypt a mask's seed with version 2 of the context to which the seed is bound. No round requires it.
 MASKS_2: Final = "masks_2"
 #: Prefixes of the features for a strategy's client side, by its name, and for a user's code, by its SHA-256.
@@ -54,8 +64,7 @@ TREES_3: Final = "trees_3"
 INPUT: Final = "input_"
 #: The program is a task's own Python code.
 TRAINER: Final = "trainer"
-#: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`,
-#: which the first clients of trainers know.
+#: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`.
 TRAINER_2: Final = "trainer_2"
 BASELINE_TRAINER_FIELDS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
 BASELINE_TRAINER_PARAMETERS: Final = frozenset(
@@ -85,13 +94,15 @@ SUPPLEMENT: Final = "supplement"
 HISTOGRAM: Final = "histogram"
 #: The site can make a personal model after a run. No round requires it.
 PERSONAL: Final = "personal"
-#: The header in which a site names `OMISSIONS`, `SUPPLEMENT`, `HISTOGRAM`, `THRESHOLDS` and `PERSONAL`, which change
-#: what it is asked. Earlier deployments ignore it.
-FEATURES_HEADER: Final = "X-Features"
 #: The features of this version's clients in Python. A client adds those that depend on its owner, such as `METRICS`.
 FEATURES: Final = frozenset(
     {
-        *LEGACY_FEATURES,
+        "local_statistics",
+        "masks",
+        "privacy",
+        TASK_FORMAT_2,
+        ANY_MODEL,
+        MANY_OBJECTS,
         MASKS_2,
         TRAINER,
         TRAINER_2,
@@ -116,20 +127,7 @@ FEATURES: Final = frozenset(
     - BASELINE_SETTINGS
     - BASELINE_CHOICES
 )
-
-
-def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
-    """Return the fields of a round's terms for a client with these features.
-
-    A client without `MASKS_2` gets masks of version 1.
-    """
-    adapted = terms.terms()
-    if isinstance(terms.masks, Masks) and MASKS_2 not in features:
-        adapted["masks"] = terms.masks.model_copy(update={"version": 1})
-    # An earlier client would refuse terms with this unknown field, without a useful message. None leaves it out.
-    if THRESHOLDS not in features:
-        adapted["thresholds"] = None
-    return adapted
+SITE_FEATURES: Final = FEATURES | {OMISSIONS, SUPPLEMENT, HISTOGRAM, PERSONAL}
 
 
 def would_count_otherwise(row: OpenRound, features: Collection[str]) -> bool:
@@ -140,25 +138,44 @@ def would_count_otherwise(row: OpenRound, features: Collection[str]) -> bool:
     return row.has_thresholds and THRESHOLDS not in features
 
 
-def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
-    """Return the features that a client needs to run and measure a task's program, apart from a round's terms."""
+def list_program_features(spec: TaskSpec | DetectorSpec, *, only_predicts: bool = False) -> tuple[str, ...]:
+    """Return the features that a client needs to train and measure a task, apart from those of a round's terms.
+
+    With `only_predicts`, return those that it needs to answer with a version. `spec` is the file that the client reads:
+    `task.json`, or a version's `detector.json`.
+    """
+    if isinstance(spec, DetectorSpec):
+        needed = {
+            AVERAGE_BOXES: spec.average_iou is not None,
+            MANY_OBJECTS: spec.max_detections > limits.USUAL_DETECTIONS,
+        }
+        return tuple(name for name, is_needed in needed.items() if is_needed)
     trainer = spec.trainer
-    is_baseline_trainer = trainer is None or (
-        trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS and set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
-    )
-    needed = {TRAINER_2: not is_baseline_trainer, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
-    needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
-    needed[TEXT_COLUMNS] = spec.text_inputs > 0
-    needed[SHAPED_NUMBERS] = spec.has_shaped_numbers
-    needed[THRESHOLDS] = spec.thresholds is not None
-    needed[HEADS] = bool(spec.heads)
-    needed[ROUNDED_FEATURES] = spec.has_rounded_features
-    needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes
     kind = find_kind(spec)
     settings = find_settings(spec)
-    needed[INPUT + kind.name] = not kind.is_baseline or (trainer is not None and settings is not None)
+    needed = {
+        TASK_FORMAT_2: spec.format >= 2,
+        TEXT_COLUMNS: spec.text_inputs > 0,
+        SHAPED_NUMBERS: spec.has_shaped_numbers,
+        THRESHOLDS: spec.thresholds is not None,
+        INPUT + kind.name: not kind.is_baseline,
+    }
     if settings is not None:
         needed |= dict.fromkeys(settings.list_features(), True)
+    if only_predicts:
+        needed[ANY_MODEL if trainer is None else ONNX_RUNTIME] = True
+        if spec.learner is not None:
+            needed[LEARNER + spec.learner.name] = True
+    else:
+        needed[DICE] = not OVERLAPS.keys().isdisjoint(spec.metrics)
+        needed[HEADS] = bool(spec.heads)
+        needed[ROUNDED_FEATURES] = spec.has_rounded_features
+        needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes
+        if trainer is not None:
+            has_more_fields = not trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS
+            needed[TRAINER_2] = has_more_fields or not set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
+            needed[TRAIN_METRICS] = bool(trainer.train_metrics)
+            needed[INPUT + kind.name] |= settings is not None
     return tuple(name for name, is_needed in needed.items() if is_needed)
 
 
@@ -188,12 +205,17 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))
 
 
+def list_lacking(required: Collection[str], features: Collection[str]) -> list[str]:
+    """Return what a client with these features lacks for work that requires those, sorted."""
+    return [EDGETRAIN] if OUTDATED in features else sorted({*required} - {*features})
+
+
 def find_reason_to_decline(required: Collection[str]) -> str | None:
     """Return why a client of this version declines work that requires these features, or None if it has all of them.
 
     Features that name a user's code are ignored here: the client's owner decides whether that code may run.
     """
-    lacking = sorted(name for name in set(required) - FEATURES if not name.startswith(CODE))
+    lacking = [name for name in list_lacking(required, FEATURES) if not name.startswith(CODE)]
     if not lacking:
         return None
     return f"the round requires {', '.join(lacking)}, which this version of Edgetrain lacks: upgrade it"

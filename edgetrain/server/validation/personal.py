@@ -41,9 +41,7 @@ def describe_personal_models(wanted: RunInput, index: DataIndex) -> Iterator[str
     if not wanted.personal:
         return
     if wanted.sites:
-        yield (
-            "Each site makes its personal model after the last round. A site with Edgetrain 0.7 or earlier makes none."
-        )
+        yield ("Each site makes its personal model after the last round.")
     elif wanted.devices:
         yield (
             "--personal does not reach devices and browsers. A device makes its own model with "

@@ -195,7 +195,7 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
             f"expected {remedy}; or an owner can set min_steps = 1, deploy or start the site again, "
             "and report that with `edgetrain site join`"
         )
-    # Earlier sites do not declare `min_steps`, so the warning is left out only if every site has declared 1.
+    # A site need not declare `min_steps`, so the warning is left out only if every site has declared 1.
     if all(required.get(site) == 1 for site in wanted.sites):
         return ()
     return (f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {remedy}.",)

@@ -11,7 +11,7 @@ export type NumberFormat = Ticket["number_format"];
 
 /** The features of this page (docs/reference/protocol.md). The service gives it no ticket that requires another one. */
 export const FEATURES: readonly string[] = [
-  ...["dice", "int8", "local_statistics", "masks", "masks_2", "privacy", "shared_moments"],
+  ...["dice", "int8", "local_statistics", "masks", "masks_2", "privacy", "shared_moments", "task_format_2"],
   ...["adamw", "beta_1", "beta_2", "momentum", "nesterov", "optimizer_epsilon", "rmsprop", "weight_decay"],
 ];
 

@@ -17,7 +17,8 @@ from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
 from edgetrain.contracts.drift import ReceivedCounts
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.fleet.health import summarize_report
-from edgetrain.federated.fleet.rollouts import count_chosen, find_lack, stands_still, upgrade_advice, version_for
+from edgetrain.federated.fleet.rollouts import advise_upgrade, count_chosen, find_lack, stands_still, version_for
+from edgetrain.migrations.protocol.features import read_features
 from edgetrain.server.api.callers import changing
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
 from edgetrain.server.state.change_entries import caused_by
@@ -54,12 +55,12 @@ def add_device_report(
     if part and rollout and part.version in (rollout.ordered.version, rollout.ordered.previous):
         devices.monitoring.receive(ReceivedCounts(task=report.task, source=device, received_at=reported_at, part=part))
     # The headers say what the device can run. `lack` names what it is missing for the version that it is assigned.
-    lack = None if rollout is None else find_lack(rollout, device, request.headers)
+    lack = find_lack(rollout, device, read_features(request.headers))
     upgrade_for = version_for(rollout, device) if rollout and lack else None
     row = ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
     devices.put_report(row, summarize_report(row, rollout, moment))
-    if upgrade_for is not None:
-        raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
+    if lack is not None:
+        raise RequestRefused(advise_upgrade(upgrade_for, lack), code="upgrade_needed")
     if rollout is not None:
         # Each report adds 0 or 100, so the metric's average is the percentage of reports that show a stalled roll-out.
         measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, moment))

@@ -20,9 +20,10 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DeviceModel, Rollout, Signed
 from edgetrain.errors import ObjectNotFound, RequestRefused
 from edgetrain.federated.fleet.pace import MODELS
-from edgetrain.federated.fleet.rollouts import find_lack, upgrade_advice, version_for
+from edgetrain.federated.fleet.rollouts import advise_upgrade, find_lack, version_for
 from edgetrain.federated.fleet.sleep import REPORTS_PER_STAGE, compute_stage_report_seconds, is_rollout_recent
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
+from edgetrain.migrations.protocol.features import read_features
 from edgetrain.models.inference.versions import add_attached_files
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
@@ -55,12 +56,12 @@ def get_device_model(
     version = None if rollout is None else version_for(rollout, request.caller["device"])
     pause, reporting = _choose_pace(pace, request, rollout, now().timestamp())
     refusal = partial(RequestRefused, code="not_rolled_out", retry_after=pause, headers=reporting)
-    if rollout is None or version is None:
-        raise refusal(f"no version of task {task} has been rolled out to this device yet")
-    if (lack := find_lack(rollout, request.caller["device"], request.headers)) is not None:
+    if (lack := find_lack(rollout, request.caller["device"], read_features(request.headers))) is not None:
         # The device cannot run its version. After this status it still sends its report, so the operator learns of
         # that, and the answer to the report tells the device's owner what to do.
-        raise refusal(upgrade_advice(task, version, lack))
+        raise refusal(advise_upgrade(version, lack))
+    if rollout is None or version is None:
+        raise refusal(f"no version of task {task} has been rolled out to this device yet")
     digest = hashlib.sha256(f"{version} {rollout.order.model_dump_json()}".encode()).hexdigest()
     headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE, **reporting}
     if pause is not None:

@@ -16,7 +16,8 @@ from edgetrain import limits
 from edgetrain.contracts import SiteJob, SiteTicket
 from edgetrain.contracts.sites.at_operator import SiteVisit
 from edgetrain.federated.fleet.software import software_of
-from edgetrain.federated.protocol.features import FEATURES, FEATURES_HEADER, PERSONAL, THRESHOLDS, would_count_otherwise
+from edgetrain.federated.protocol.features import PERSONAL, would_count_otherwise
+from edgetrain.migrations.protocol.features import read_site_features
 from edgetrain.server.api.callers import site_of
 from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.server.api.queries import SiteProgramQuery, SiteWorkQuery
@@ -43,11 +44,8 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     run_id = read_query(request, SiteWorkQuery).run
     now = rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
-    named = {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
-    # A site's header names only a few optional features, and the others in `FEATURES` are assumed: a site that lacks
-    # one refuses the work when it finds it in the ticket's `requires`. Thresholds are not assumed, because an older
-    # site would silently ignore them.
-    features = (FEATURES - {THRESHOLDS}) | named
+    # A site gets its work whatever that requires, and refuses it if it lacks a feature. So its owner learns of it, too.
+    features = read_site_features(request.headers)
     # The caller has this field only while the operator has suspended the site.
     if "suspended_at" in request.caller:
         jobs = []
@@ -60,8 +58,8 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
             sites.change_job(site, job.terms.run_id, partial(_asked, job, visit, lacks_thresholds), job)
             training = None
             if job.training is not None:
-                # `last_update` is the site's last update that has counted. `names_features` adds `requires`.
-                training = ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
+                # `last_update` is the site's last update that has counted.
+                training = ticket_of(rounds, job.training, site, now, features, job.last_update)
             terms = job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms
             # `alone` asks the site also to train on only its own data, for comparison. It may include a *local step*,
             # which adapts the run's model to the site. A site without `PERSONAL` would refuse the whole work for it.

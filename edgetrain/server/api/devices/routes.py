@@ -20,6 +20,7 @@ from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.shared_grants import READS_TASK_DEVICES
 from edgetrain.contracts.sites.declarations import Spending
+from edgetrain.migrations.protocol.features import FEATURES_HEADER, HEADERS, INPUTS_HEADER
 from edgetrain.server.api import messages, queries
 from edgetrain.server.api.http import OF_SITES
 from edgetrain.server.api.rounds import routes as rounds
@@ -55,25 +56,12 @@ def _of_devices(route: ApiRoute, **changes: Any) -> ApiRoute:
     )
 
 
-#: The headers with which a device says what it can run. An earlier device sends none, and gets only what it knows.
-ANY_MODEL: Final = {
-    "X-Models": "`any` if the device runs every kind of model; without it, it gets only detectors",
-    "X-Learners": (
-        "`any` if the device accepts `learner` in a task.json; without it, it gets no learner's model, such as trees"
-    ),
-    "X-Boxes": (
-        "`averaged` if the device applies `average_iou` in a detector.json; "
-        "without it, it gets no detector that has one"
-    ),
-    "X-Objects": (
-        "`many` if the device accepts a `max_detections` above 100 in a detector.json; "
-        "without it, it gets no detector that has one"
-    ),
-    "X-Columns": "`text` if the device hashes columns of free text; without it, it gets no model that has one",
-    "X-Inputs": (
-        "the kinds of input that the device reads, such as `logs,audio`; without it, only tables, arrays and images"
-    ),
-    "X-Runtimes": "`onnx` if the device has ONNX Runtime; without it, it gets no trainer's model",
+#: The header in which a device or a site lists its features, and those that stand for some of them.
+FEATURES: Final = {FEATURES_HEADER: "The client's features, separated by commas (docs/reference/protocol.md)"}
+DEVICE_FEATURES: Final = {
+    **FEATURES,
+    **{header: f"`{value}` stands for {', '.join(names)}" for header, (value, names) in HEADERS.items()},
+    INPUTS_HEADER: "Kinds of input, such as `logs,audio`, stand for their features",
 }
 # The files from which a version's classes are read, against which feedback is checked.
 LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
@@ -150,7 +138,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         headers={
             "X-Poll-Seconds": "The polling interval, from 1 to 86400, of a device that follows `Retry-After`",
             "X-May-Sleep": "`yes` if the API may extend that interval while nothing is happening",
-            **ANY_MODEL,
+            **DEVICE_FEATURES,
         },
         function=Function(
             variables=(MODELS, DATA, STATE_TABLE, "IDLE_POLL_SECONDS"),
@@ -171,7 +159,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("upgrade_needed", *CHANGING, *STORED),
         scopes=(),
         for_devices=True,
-        headers=ANY_MODEL,
+        headers=DEVICE_FEATURES,
         body=contracts.DeviceReport,
         records=CLIENTS_WORK,
         function=Function(
@@ -235,6 +223,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=(),
         for_devices=True,
         query=queries.SiteWorkQuery,
+        headers=FEATURES,
         function=GET_SITE_WORK,
     ),
     "GetSiteProgram": ApiRoute(

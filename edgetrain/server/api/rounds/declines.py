@@ -20,7 +20,7 @@ from edgetrain.contracts import CheckIn, OpenRound, TicketRow
 from edgetrain.contracts.declines import DECLINE_CAUSES, OTHER_CAUSE, Decline, OfferedTicket
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.invitations import compute_sweep_interval, count_free_seats, derive_ticket_id
-from edgetrain.federated.protocol.features import CODE, METRICS, list_required_features
+from edgetrain.federated.protocol.features import CODE, METRICS, list_lacking, list_required_features
 from edgetrain.server.api.http import Request, shown
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.state.fleet.tickets import Opened
@@ -131,7 +131,7 @@ def find_lack(row: OpenRound, features: frozenset[str]) -> str | None:
     """
     if row.is_evaluation and METRICS not in features:
         return "metrics"
-    lacking = [name for name in list_required_features(row) if name not in features]
+    lacking = list_lacking(list_required_features(row), features)
     if not lacking:
         return None
     return "code" if all(name.startswith(CODE) for name in lacking) else "upgrade"

@@ -34,14 +34,14 @@ from edgetrain.federated.invitations import (
 from edgetrain.federated.protocol.features import (
     HISTOGRAM,
     LEARNER,
-    LEGACY_FEATURES,
     METRICS,
     OMISSIONS,
     SUPPLEMENT,
-    adapt_terms,
+    list_lacking,
     list_required_features,
     would_count_otherwise,
 )
+from edgetrain.migrations.protocol.features import HAS_LIST, OUTDATED, adapt_terms, read_features
 from edgetrain.server.api.callers import is_operator
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_number, shown
 from edgetrain.server.api.models.catalogue import checked_task
@@ -84,7 +84,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     task = checked_task(query.get("task", ""))
     client = _client(sender, query.get("browser"))
     availability = _availability(query)
-    features = _features(request, query)
+    features = read_features(request.headers, query.get("features"))
     now = rounds.now()
     if sender.kind == "browser":
         # Any user may claim features, so a browser gets neither evaluations nor the rounds of a learner, such as
@@ -111,7 +111,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     # those whose features it has, and `willing` those that it has not declined. There are no `candidates` while it is
     # not ready to train, for example because it runs on battery.
     visible = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
-    able = [opened for opened in visible if features.issuperset(list_required_features(opened.round))]
+    able = [opened for opened in visible if not list_lacking(list_required_features(opened.round), features)]
     declines = find_declines(request, client, features, openings) if sender.kind == "device" else {}
     if declines or known.declines:
         record_declines(rounds, task, known, declines, openings, now)
@@ -125,15 +125,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
         # An aborted execution leaves its round open, but no longer waits for updates. `beat` sends it a heartbeat, and
         # returns False in that case.
         if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
-            work = ticket_of(
-                rounds,
-                opened.round,
-                client,
-                now,
-                features,
-                known.last_updates.get(opened.round.run_id),
-                names_features="features" in query,
-            )
+            work = ticket_of(rounds, opened.round, client, now, features, known.last_updates.get(opened.round.run_id))
             # `_pause` is called only to count the client among those that poll: an answer with work has no pause.
             # The times are equal if this request has written the check-in. Otherwise an earlier one has counted the
             # client.
@@ -141,7 +133,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
                 _pause(rounds, task, seen, openings, poll_seconds)
             return Response(200, work, {"Cache-Control": NO_STORE})
     is_task_known = bool(openings) or rounds.trains(task)
-    reason: str | None = reason_to_wait
+    reason: str | None = "upgrade" if OUTDATED in features else reason_to_wait
     if reason is None and not is_task_known:
         reason = "program"
     if reason is None and not able and any(now < opened.round.deadline for opened in visible):
@@ -157,7 +149,7 @@ def _explain_inability(sender: Sender, features: frozenset[str], openings: list[
     """Return the `X-Waits-For` of a client that lacks a feature for each of these rounds.
 
     `trainer` and `learner` tell a browser that the rounds need a task's own Python code or a learner. `code` means that
-    the owner has not allowed a run's code, and `upgrade` that the client is too old.
+    the owner has not allowed a run's code, and `upgrade` that the client lacks another feature.
     """
     if sender.kind == "browser" and all(opened.round.trainer for opened in openings):
         return "trainer"
@@ -179,17 +171,6 @@ def _client(sender: Sender, browser: str | None) -> str:
             f"browser is {shown(browser or '')}: expected 16 to 64 letters and digits, generated once and stored"
         )
     return sender.client(browser or "")
-
-
-def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
-    """Return the protocol features that a client has.
-
-    A client that names none is of an earlier version. If it is a web page, which the header `Origin` shows, it may be
-    of the first version. That one ignores unknown fields instead of refusing them, so it gets no features.
-    """
-    if "features" in query:
-        return frozenset(name.strip() for name in query["features"].split(","))
-    return frozenset() if "origin" in request.headers else LEGACY_FEATURES
 
 
 def _availability(query: dict[str, str]) -> Availability:
@@ -315,8 +296,6 @@ def ticket_of(
     now: float,
     features: frozenset[str],
     last_update: CountedUpdate | None,
-    *,
-    names_features: bool,
 ) -> Ticket:
     """Build the ticket that a client receives: the round's terms, and URLs for the files that it needs.
 
@@ -327,7 +306,6 @@ def ticket_of(
         now: The time, in seconds since 1970.
         features: The client's protocol features. The ticket has only what the client understands.
         last_update: The client's last update that this run has counted, if any.
-        names_features: Whether the client has named its features. Only such a client knows the field `requires`.
     """
     measuring = row.measuring if METRICS in features else None
     # A client that would ignore the model's thresholds is asked for no metrics. It still gets `measuring`, so that it
@@ -349,7 +327,7 @@ def ticket_of(
         wants_omissions=OMISSIONS in features,
         wants_supplement=SUPPLEMENT in features,
         wants_histogram=row.wants_histogram and HISTOGRAM in features,
-        requires=list_required_features(row) if names_features else (),
+        requires=list_required_features(row) if HAS_LIST in features else (),
         deadline=format_deadline(row),
         seconds=row.deadline - now,
         heartbeat_seconds=limits.HEARTBEAT_SECONDS,

@@ -83,7 +83,7 @@ def judge_update(
         sha256=stored.sha256,
         size=stored.size,
         num_examples=offer.num_examples,
-        loss=offer.loss if opened.privacy is None else None,  # a client of an earlier version sends one
+        loss=offer.loss if opened.privacy is None else None,  # a client may send one all the same
         train_metrics=figures or None,
         seconds=offer.seconds,
         kind=ticket.kind,

@@ -16,8 +16,8 @@ from typing import Final, Literal
 
 from edgetrain import limits
 from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord, TaskSpec
-from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
 from edgetrain.federated.privacy.noisy_scores import has_probabilities
+from edgetrain.migrations.protocol.masks import mark_noisy_tally
 
 #: Why a site or a device that would ignore the model's thresholds is left out of the metrics.
 TOO_OLD: Final = "its Edgetrain is too old for this model, which decides by thresholds: upgrade it"
@@ -32,10 +32,8 @@ def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
         return None
     nonce = hashlib.sha256(f"{work}/{run.masks.nonce}".encode()).hexdigest()[: len(run.masks.nonce)]
     if work == "evaluate" and run.site_needs is not None and run.site_needs.noisy:
-        # Some sites will add noise, so all must send the counts of a noisy tally. Sites read that from the nonce
-        # (`wants_noisy_tally`), because earlier ones would refuse a new field. The masks follow from the nonce, so a
-        # tally of the other kind cannot enter the sum.
-        nonce = NOISY_TALLY_MARK + nonce[len(NOISY_TALLY_MARK) :]
+        # Some sites will add noise, so all must send the counts of a noisy tally.
+        nonce = mark_noisy_tally(nonce)
     return run.masks.model_copy(update={"nonce": nonce})
 
 

@@ -16,7 +16,6 @@ from edgetrain import limits
 from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask
 from edgetrain.contracts.devices import EnrolmentDocument
-from edgetrain.contracts.sites.at_operator import KEEPER_MARKS
 from edgetrain.errors import NameTaken, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
 from edgetrain.federated.masking.asking import MaskKeeper
@@ -62,17 +61,15 @@ def add_code(
     name: str,
     expires_at: datetime,
     site: InvitedSite | None = None,
-    mark: str = "",
     *,
     count: int | None = None,
 ) -> str:
     """Create and store the code of a device or a `site`, and cancel the earlier codes of that name.
 
-    `mark` replaces the code's first characters. In an invitation, it says whether the mask keeper is the operator's.
-    It becomes part of the secret. `count` is the number of devices that can use a fleet's code.
+    `count` is the number of devices that can use a fleet's code.
     """
     key = publisher.public_key()
-    code = mark + new_code(key)[len(mark) :]
+    code = new_code(key)
     row = EnrolmentRow(
         name=name,
         expires_at=expires_at.timestamp(),
@@ -117,18 +114,16 @@ class Invitations:
         key = None if self.keeper is None else self.keeper.terms().key
         expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
         invited = InvitedSite(account=account, tasks=tuple(tasks))
-        # The code's first character tells the site whether the mask keeper is in the operator's own account. A new
-        # field would make earlier sites refuse the invitation.
-        mark = "" if self.keeper_account is None else KEEPER_MARKS[self.keeper_account == self.operator]
         return Invitation(
             name=name,
             account=account,
             operator=self.operator,
             api=self.api.rstrip("/"),
-            code=add_code(self.devices, self.publisher, name, expires_at, invited, mark),
+            code=add_code(self.devices, self.publisher, name, expires_at, invited),
             expires_at=expires_at,
             tasks=dict(tasks),
             mask_keeper=key,
+            keeper_is_operators=None if self.keeper_account is None else self.keeper_account == self.operator,
             epsilon=epsilon,
         )
 

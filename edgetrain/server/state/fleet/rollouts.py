@@ -19,9 +19,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from typing import Any
 
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
 from edgetrain.contracts.devices import RolloutDocument, Selection, StagePlan, Stages
@@ -32,10 +31,10 @@ from edgetrain.federated.fleet.rollouts import set_percent
 from edgetrain.federated.fleet.selection import Candidates, get_selection
 from edgetrain.federated.privacy.audience import describe_device_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
-from edgetrain.inputs.declarations import find_encoding_settings, find_kind
+from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
-from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, is_detector
+from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, list_needed_files
 from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
@@ -133,10 +132,7 @@ class Rollouts:
         # warning names those differences, too.
         if (on_trial := find_change(self.models.get, manifest, self.find_on_trial(manifest))) is not None:
             warning = f"{warning or ''} {on_trial.summary}".strip()
-        key = next((entry.key for entry in manifest.files if entry.name == keys.SPEC_FILE), None)
-        spec = None if key is None or is_detector(manifest) else read_record(self.models, key, TaskSpec)
-        detector_key = next((entry.key for entry in manifest.files if entry.name == keys.DETECTOR_FILE), None)
-        detector = None if detector_key is None else read_record(self.models, detector_key, DetectorSpec)
+        requires = {manifest.version: self._list_requires(manifest)}
         candidates = self._find_candidates(manifest.task, percent if plan is None else plan.percents[0], plan)
 
         def changed(current: Rollout | None) -> Rollout:
@@ -158,7 +154,7 @@ class Rollouts:
                 rollout = set_percent(rollout, percent, candidates, self.now())
             else:
                 rollout = self._add_stages(rollout, current, plan, comparison, candidates)
-            return _mark_needs(rollout, current, manifest, spec, detector=detector)
+            return _set_requires(rollout, requires if current is None else current.requires | requires)
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, apply_once(changed)))
         remarks = {"notice": describe_device_audience(apply_lapse(manifest, self.models.get)), "warning": warning}
@@ -187,7 +183,7 @@ class Rollouts:
                 )
             # A rollback is a roll-out of the previous version to all devices. It has no previous version itself.
             rollback = set_percent(self._sign_order(current, task, previous, None), 100, candidates, self.now())
-            return _mark_needs(rollback, current, None).model_copy(update={"rolled_back": current.ordered.version})
+            return _set_requires(rollback, current.requires).model_copy(update={"rolled_back": current.ordered.version})
 
         # A rollback pauses a schedule that retrains the task, and the API may still serve the rejected version. The
         # result reports both.
@@ -297,6 +293,16 @@ class Rollouts:
             percent = plan.percents[0]
         return set_percent(rollout.model_copy(update={"stages": stages}), percent, candidates, self.now())
 
+    def _list_requires(self, manifest: Manifest) -> tuple[str, ...]:
+        """Return the features that a device needs to answer with a version."""
+        stored = {entry.name: entry.key for entry in manifest.files}
+        spec: TaskSpec | DetectorSpec
+        if keys.DETECTOR_FILE in list_needed_files(manifest):
+            spec = read_record(self.models, stored[keys.DETECTOR_FILE], DetectorSpec)
+        else:
+            spec = read_record(self.models, stored[keys.SPEC_FILE], TaskSpec)
+        return list_program_features(spec, only_predicts=True)
+
     def _is_intact(self, entry: FileEntry) -> bool:
         try:
             read_verified(self.models, entry.key, entry.sha256)
@@ -327,62 +333,10 @@ def list_signed_manifests(stored: bytes, models: ObjectStore) -> dict[str, bytes
     return {keys.SIGNATURE_FILE: stored, choose_signature_file(stored, offered): offered}
 
 
-def _mark_needs(
-    rollout: Rollout,
-    current: Rollout | None,
-    new: Manifest | None,
-    spec: TaskSpec | None = None,
-    *,
-    detector: DetectorSpec | None = None,
-) -> Rollout:
-    """Return a roll-out that lists which of its versions need a feature that some devices lack.
-
-    The API uses the lists to offer a version only to devices that can run it. The marks of the `current` roll-out are
-    carried over, and those of a `new` version are added. `detector` is that version's `detector.json`, if any.
-    """
-    # Each set has the versions that need one feature, which earlier devices lack. Only the roll-out's version and its
-    # previous one are kept in the end.
-    not_detectors = {*((current and current.not_detectors) or ())}
-    onnx = {*((current and current.onnx_models) or ())}
-    if new is not None and new.has_trainer:
-        onnx.add(new.version)
-    elif new is not None and not is_detector(new):
-        not_detectors.add(new.version)
-    learners = {*((current and current.learner_models) or ())}
-    if new and spec and spec.learner:
-        learners.add(new.version)
-    texts = {*((current and current.text_models) or ())}
-    if new and spec and spec.text_inputs:
-        texts.add(new.version)
-    averaging = {*((current and current.averaging_models) or ())}
-    if new and detector and detector.average_iou is not None:
-        averaging.add(new.version)
-    many_objects = {*((current and current.many_object_models) or ())}
-    if new and detector and detector.max_detections > limits.USUAL_DETECTIONS:
-        many_objects.add(new.version)
-    deciding = {*((current and current.threshold_models) or ())}
-    if new and spec and spec.thresholds:
-        deciding.add(new.version)
-    shaped = {*((current and current.shaped_models) or ())}
-    if new and spec and spec.has_shaped_numbers:
-        shaped.add(new.version)
-    ordered = {rollout.ordered.version, rollout.ordered.previous}
-    kinds = {*((current and current.input_kinds) or ())}
-    # Devices of every release read a baseline kind of input. Other kinds are listed as pairs of version and name.
-    if new and spec and not (kind := find_kind(spec)).is_baseline:
-        kinds.update((new.version, name) for name in (kind.name, *find_encoding_settings(spec).list_features()))
-    marks: dict[str, set[Any]] = {
-        "input_kinds": {(version, name) for version, name in kinds if version in ordered},
-        "not_detectors": not_detectors & ordered,
-        "onnx_models": onnx & ordered,
-        "learner_models": learners & ordered,
-        "text_models": texts & ordered,
-        "averaging_models": averaging & ordered,
-        "many_object_models": many_objects & ordered,
-        "threshold_models": deciding & ordered,
-        "shaped_models": shaped & ordered,
-    }
-    return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
+def _set_requires(rollout: Rollout, known: dict[int, tuple[str, ...]]) -> Rollout:
+    """Return a roll-out with the features that its two versions require, from those of the `known` versions."""
+    ordered = (rollout.ordered.version, rollout.ordered.previous)
+    return rollout.model_copy(update={"requires": {one: names for one, names in known.items() if one in ordered}})
 
 
 def _find_fallback(current: Rollout | None, version: int) -> int | None:
