@@ -211,7 +211,7 @@ class Rollout(Contract):
     halts_at: int = Field(ge=1, description="Number of failed devices that halts the roll-out.")
     changed_at: str
     #: The features that each of the order's versions requires of a device.
-    requires: dict[Version, tuple[str, ...]] = {}
+    requires: dict[Version, tuple[str, ...]] = Field(default_factory=dict)
     #: The `sequence` of the roll-out's first order, if the order has been renewed since.
     first_sequence: int | None = optional()
     #: Its place among the task's roll-outs and rollbacks. Rows of earlier releases lack it, and `number` then returns

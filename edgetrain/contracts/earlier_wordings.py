@@ -42,6 +42,13 @@ def recognise_earlier_example(message: str) -> str:
     return message
 
 
+def advise_site_after_earlier_refusal(refusal: str) -> str:
+    """Return a refused enrolment with a site's advice, if an API that ignores `X-Enrolling` has given a device's."""
+    return refusal.replace(
+        "create a new code with `edgetrain devices enrol NAME`", "ask the operator for a new invitation"
+    )
+
+
 def anonymize_earlier_audience(audience: str | None) -> str | None:
     """Remove the names of sites from the `audience` of a promotion that has no `anonymous_audience`."""
     if audience is None:

@@ -6,7 +6,7 @@ the log that was charged last, and has a copy of the device's totals. A new log 
 charge. If `ledger.json` is lost, the name that `device.json` has kept shows that, and nothing is charged until the
 owner confirms what was spent.
 
-Earlier versions recorded updates in `privacy.json`. That file is still read, and counts towards the totals.
+A folder may also have an *opening balance* (`migrations/folders/devices.py`), which counts towards the totals.
 
 The *policy* has the owner's limits. The *audit log* records all work, and its last record has the totals (`Spent`).
 Their `cost` is the sum of (sensitivity / noise deviation)² over all updates, which converts into the epsilon of
@@ -18,7 +18,6 @@ its cost and its number of updates.
 `assigning_steps` gives a device the steps that belong to no device yet.
 """
 
-import hashlib
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -26,7 +25,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Final
 
-from pydantic import Field, ValidationError
+from pydantic import ValidationError
 
 from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.identity import IDENTITY_FILE, Identity, read_identity, write_identity
@@ -39,7 +38,6 @@ from edgetrain.contracts import (
     AuditRecord,
     Contract,
     RoundTerms,
-    Sha256,
     SiteOrder,
     SiteOutput,
     SitePolicy,
@@ -51,32 +49,12 @@ from edgetrain.errors import DataInvalid, DeviceLedgerUnusable, UsageError
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.federated.privacy.spending import format_options, settle_spending
+from edgetrain.migrations.folders.devices import BALANCE_FILE, OpeningBalance
 from edgetrain.storage.folder import DurableFolder
 
-EARLIER_FILE = "privacy.json"
 PLACE_FILE = "ledger.json"
 LOCK_FILE = "privacy.lock"
 REMEDY: Final = "restore it, or remove {} and start again, to confirm what was spent"
-
-
-# `keeper_sum` names the masked sum to which a mask keeper has added the noise, and is None for any other update.
-class _Release(Contract):
-    """An update in `privacy.json`. `keeper_sum` is NONCE/RUN/ROUND."""
-
-    task: str
-    run_id: str
-    round: int
-    ticket: str
-    update_sha256: Sha256
-    cost: float = Field(gt=0)
-    keeper_sum: str | None
-
-
-class _Releases(Contract):
-    """`privacy.json`: the updates, and a checksum over them."""
-
-    releases: tuple[_Release, ...]
-    sha256: Sha256
 
 
 class _Awaited(Contract):
@@ -92,7 +70,7 @@ class _Place(Contract):
 
     `name` is the key of the device's part in `Spent.parts`. `home` is the folder of the log that has all of that part;
     None means the device's own folder. `spent` is the part as of that log's last record, or of the one before it after
-    a crash. Earlier versions did not write `spent`.
+    a crash. Without that copy, only the log has the part.
     """
 
     name: str
@@ -103,7 +81,7 @@ class _Place(Contract):
 
 def has_spent(folder: Path) -> bool:
     """Return whether the device in this folder was ever charged."""
-    return (folder / EARLIER_FILE).exists() or (folder / PLACE_FILE).exists()
+    return (folder / BALANCE_FILE).exists() or (folder / PLACE_FILE).exists()
 
 
 class DeviceLedger(Ledger):
@@ -153,7 +131,7 @@ class DeviceLedger(Ledger):
     def adopt_log(self) -> None:
         """Count the log's steps of DP-SGD as this device's at once, also if it gets no work.
 
-        Earlier versions charged them only in the log, so without a copy in `ledger.json`, a new log would lose them.
+        Without a copy in `ledger.json`, a new log would lose those that belong to no device yet.
         """
         if self.log.spent().example_steps:
             with self._lock():
@@ -196,7 +174,7 @@ class DeviceLedger(Ledger):
         amounts = []
         if policy.max_epsilon is not None:
             # A part is a pair: the device's cost, and its number of updates.
-            updates = len(self._earlier) + spent.parts[self._name][1]
+            updates = (0 if self._balance is None else len(self._balance.releases)) + spent.parts[self._name][1]
             amounts.append(
                 f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta "
                 f"{policy.delta:g}, in {updates} update{'' if updates == 1 else 's'}"
@@ -230,13 +208,11 @@ class DeviceLedger(Ledger):
         return charged.model_copy(update={"parts": {**spent.parts, self._name: part}}).assigning_steps(self._name)
 
     def _add_earlier_spending(self, place: _Place | None, spent: Spent) -> Spent:
-        """Return this log's totals with the updates that are only in `privacy.json` or in the device's last log."""
-        if earlier := self._earlier:
-            sums = [one.keeper_sum.rsplit("/", 2) for one in earlier if one.keeper_sum]
-            rounds = [(hash_keeper_run(nonce, run), int(number)) for nonce, run, number in sums]
-            # They form a separate part, named by the first update's hash. `including` adds only what the totals lack of
-            # a part, so this may be repeated.
-            spent = spent.including(earlier[0].update_sha256[:16], self._only_earlier, rounds)
+        """Return this log's totals with what is only in the opening balance or in the device's last log."""
+        if (balance := self._balance) is not None and balance.releases:
+            rounds = [(hash_keeper_run(nonce, run), number) for nonce, run, number in balance.list_keeper_sums()]
+            # It is a separate part. `including` adds only what the totals lack of a part, so this may be repeated.
+            spent = spent.including(balance.name, balance.compute_part(self._logged), rounds)
         # Without `ledger.json` the device begins with an empty part. It takes the log's steps of DP-SGD that belong to
         # no device.
         if place is None:
@@ -267,27 +243,17 @@ class DeviceLedger(Ledger):
         return place
 
     @cached_property
-    def _earlier(self) -> tuple[_Release, ...]:
-        """Return the updates in `privacy.json`, after checking its checksum."""
-        stored = _read(self._folder / EARLIER_FILE, _Releases)
-        if stored is None:
-            return ()
-        if (
-            stored.sha256
-            != hashlib.sha256("".join(one.model_dump_json() for one in stored.releases).encode()).hexdigest()
-        ):
-            raise _make_damage_error(self._folder / EARLIER_FILE)
-        return stored.releases
+    def _balance(self) -> OpeningBalance | None:
+        """Return the opening balance, if there is one, after checking its checksum."""
+        balance = _read(self._folder / BALANCE_FILE, OpeningBalance)
+        if balance is not None and not balance.is_intact:
+            raise _make_damage_error(self._folder / BALANCE_FILE)
+        return balance
 
     @cached_property
-    def _only_earlier(self) -> tuple[float, int]:
-        """Return the cost and the number of the updates in `privacy.json` that this log lacks.
-
-        Earlier versions recorded an update in both places, and it must count only once.
-        """
-        logged = {one.output.update.sha256 for one in self.log.records() if one.output and one.output.update}
-        costs = [one.cost for one in self._earlier if one.update_sha256 not in logged]
-        return sum(costs), len(costs)
+    def _logged(self) -> set[str]:
+        """Return the SHA-256 of each update that this log had when the opening balance was first added."""
+        return {one.output.update.sha256 for one in self.log.records() if one.output and one.output.update}
 
 
 def confirm_spending(folder: Path, example_epsilon: float | None, epsilon: float | None) -> None:

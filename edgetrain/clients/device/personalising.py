@@ -51,6 +51,7 @@ from edgetrain.contracts import FileEntry, Manifest, SiteData, TaskFile, TaskSpe
 from edgetrain.contracts.personal_choice import KEPT_REASONS
 from edgetrain.errors import ApiUnavailable, DataFileInvalid, UsageError
 from edgetrain.federated import weights
+from edgetrain.migrations.folders.devices import migrate_device
 from edgetrain.models.evaluation.personal_words import describe_scarce_classes
 from edgetrain.models.personal.result import PersonalModel
 from edgetrain.models.personal.step import make_personal_model
@@ -253,6 +254,7 @@ class Personaliser:
         program = None if spec.is_standalone else files[keys.PROGRAM_FILE].sha256
         body = b"" if program is None else self._store.read_file(release, program)
         # The comparison is fair only if the held-out examples exclude those on which the device has trained in rounds.
+        migrate_device(self._training.parents[1])  # the device may have started with a full disk
         divided = personal_inputs.divide_examples(data, spec, open_sides(self._training), manifest)
         loaded = load_built(body, spec)
         loaded.use_threads(usable_cores())

@@ -7,7 +7,7 @@ never leaves an incomplete release.
 name, which consists of the version's number and a hash of its manifest. The *manifest* lists the version's files with
 their SHA-256, and an `Offer` is a version whose signed manifest has been verified (`offers.py`).
 
-Besides the model, a release has two files that earlier devices did not download. The *self-test* is an input with its
+Besides the model, a release has two files. The *self-test* is an input with its
 expected output, and the *reference* has the histograms with which the device compares its input to detect drift. `Disk`
 has the operations on the file system, so that tests can make them fail.
 """
@@ -25,7 +25,7 @@ from edgetrain.clients.device.offers import Offer, select_device_files
 from edgetrain.common.pieces import sha256_of_file
 from edgetrain.contracts import Manifest, TaskFile
 from edgetrain.errors import ReleaseRefused
-from edgetrain.models.inference.versions import is_detector
+from edgetrain.migrations.folders.devices import list_skipped_files
 
 
 class Releases:
@@ -45,24 +45,15 @@ class Releases:
         folder = self.path(release)
         try:
             manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
-            # Earlier devices, which ran only detectors, did not download the self-test.
-            is_earlier = is_detector(manifest) and not (folder / keys.SELF_TEST_FILE).exists()
-            entries = [
-                entry for entry in select_device_files(manifest) if not is_earlier or entry.name != keys.SELF_TEST_FILE
-            ]
-            # A release works without its reference. If the file exists, it has to be intact.
-            if not (folder / keys.REFERENCE_FILE).exists():
-                entries = [entry for entry in entries if entry.name != keys.REFERENCE_FILE]
+            skipped = list_skipped_files(folder, manifest)
+            entries = [entry for entry in select_device_files(manifest) if entry.name not in skipped]
             intact = all(sha256_of_file(folder / entry.name) == entry.sha256 for entry in entries)
         except OSError, ValidationError, ReleaseRefused:
             return None
         return manifest if intact else None
 
     def lacks_reference(self, release: str) -> bool:
-        """Return whether a release's manifest lists a reference for drift detection that is not on the disk.
-
-        Earlier versions of Edgetrain did not download that file.
-        """
+        """Return whether a release's manifest lists a reference for drift detection that is not on the disk."""
         if (self.path(release) / keys.REFERENCE_FILE).exists() or (manifest := self.manifest(release)) is None:
             return False
         return any(entry.name == keys.REFERENCE_FILE for entry in manifest.files)

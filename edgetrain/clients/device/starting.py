@@ -10,7 +10,7 @@ import fcntl
 import os
 import time
 from collections.abc import Callable, Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from edgetrain import limits
@@ -52,6 +52,7 @@ from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
 from edgetrain.common.p256 import PrivateKey
 from edgetrain.contracts import SiteData
 from edgetrain.errors import DeviceBusy, UsageError
+from edgetrain.migrations.folders.devices import migrate_device
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.trainers.program import load_program
 
@@ -355,6 +356,7 @@ def _claim_task(
     It also records the folder of the data, so that `--keep` cannot store uncorrected examples there.
     """
     client = DeviceApi(*load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
+    migrate_device(folder)
     training_folder = folder / "training" / task
     training_folder.mkdir(parents=True, exist_ok=True)
     with alone(training_folder / "lock", f"task {task} is being trained"):
@@ -396,8 +398,11 @@ def _participant(
 
 
 def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, PrivateKey]:
-    """Return the device's identity with the API's current URL, and its key."""
+    """Migrate the device's folder, and return its identity with the API's current URL, and its key."""
     check_task(task)
+    # A device answers from a folder that cannot be written, too. Whatever trains migrates it again, and fails then.
+    with suppress(OSError):
+        migrate_device(folder)
     identity, key = read_identity(folder)
     return identity if api is None else identity.model_copy(update={"api": check_api_url(api)}), key
 
@@ -405,7 +410,8 @@ def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, 
 @contextmanager
 def alone(file: Path, what: str, remedy: str = "") -> Iterator[None]:
     """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
-    with file.open("w") as handle:
+    # A file in a read-only folder can be locked, too.
+    with file.open("r" if file.exists() and not os.access(file, os.W_OK) else "w") as handle:
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:

@@ -13,11 +13,10 @@ from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 
-from edgetrain.clients.device.unrecorded import HASHES_FILE, find_unrecorded, read_past
-from edgetrain.clients.shared import layout
+from edgetrain.clients.device.unrecorded import read_past
 from edgetrain.clients.shared.kept_sides import KeptSides, advise_forgetting
 from edgetrain.clients.shared.side_record import forget_training
-from edgetrain.storage.base import write_record
+from edgetrain.migrations.folders.devices import HASHES_FILE
 from edgetrain.storage.folder import DurableFolder
 
 
@@ -25,13 +24,6 @@ def open_sides(folder: Path) -> KeptSides:
     """Return the sides of the examples of the folder's task."""
     store = DurableFolder(folder)
     return KeptSides(store, folder.name, advise_forgetting("device", folder.name), lambda: read_past(store, folder))
-
-
-def note_unrecorded(folder: Path) -> None:
-    """Store what the device has trained with so far, before a ticket's files replace the evidence."""
-    store = DurableFolder(folder)
-    if store.find(key := layout.unrecorded_training(folder.name)) is None:
-        write_record(store, key, find_unrecorded(store, folder))
 
 
 def forget_examples(folder: Path) -> None:

@@ -39,7 +39,7 @@ from edgetrain.clients.device.ledger import DeviceLedger, usable
 from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.terms import Terms
-from edgetrain.clients.device.trained_examples import mark_round, note_unrecorded, open_sides, parse_time
+from edgetrain.clients.device.trained_examples import mark_round, open_sides, parse_time
 from edgetrain.clients.shared import layout, rules
 from edgetrain.clients.shared.handing_over import (
     describe_work,
@@ -203,8 +203,6 @@ class Trainer:
                 self._budgets.require_known()
         if self._budgets is not None and terms.policy.max_example_epsilon is not None:
             with usable(self._home):
-                # Earlier releases charged steps of DP-SGD only in the audit log. This adds them to the device's own
-                # count. `usable` turns the ledger's errors into `DeviceLedgerUnusable`.
                 self._budgets.adopt_log()
 
     def describe_spending(self) -> str | None:
@@ -487,7 +485,6 @@ class Trainer:
         files = [file for file in (ticket.program, ticket.spec, ticket.weights, ticket.strategy) if file is not None]
         files += ticket.files
         self._named = {file.sha256: file for file in files}
-        note_unrecorded(self._folder)
         # This deletes the cached files that the ticket does not name. The others are downloaded when they are first
         # read.
         self._files.sweep(files)

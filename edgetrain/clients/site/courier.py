@@ -74,6 +74,7 @@ from edgetrain.contracts.rounds import REFUSAL_CHARACTERS
 from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import find_reason_to_decline
+from edgetrain.migrations.folders.sites import check_site_format
 from edgetrain.storage.base import ObjectStore
 
 
@@ -98,6 +99,7 @@ class Courier:
         self._clock = clock
         self._ledger = Ledger(store, clock)
         self._declaring = Declaring(store, self._ledger.log)
+        self._has_checked_format = False
         # The signed-in client of the API, by the policy's site name and API URL. It has at most one entry.
         self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
         # The last attempt with its order, so that `send` need not read it again.
@@ -373,6 +375,9 @@ class Courier:
 
     def _declare(self, policy: SitePolicy, *, again: bool = False) -> None:
         """Send the site's declaration to the operator if it has changed, or in any case with `again`."""
+        if not self._has_checked_format:
+            check_site_format(self._store, f"the records of site {policy.name}")
+            self._has_checked_format = True
         self._declaring.keep_current(
             policy, lambda declaration: self._call(policy, lambda api: api.site_declare(declaration)), again=again
         )

@@ -8,6 +8,7 @@ from edgetrain.clients.device.omitted_limit import lift_limit
 from edgetrain.clients.device.terms import check_task
 from edgetrain.clients.device.trained_examples import forget_examples
 from edgetrain.errors import UsageError
+from edgetrain.migrations.folders.devices import migrate_device
 from edgetrain.sdk.wording.boundary import word_for_python
 
 
@@ -32,6 +33,7 @@ def confirm_device(
         UsageError: The device awaits no confirmation, or a figure is missing or below what is recorded.
     """
     device_folder = choose_folder(folder)
+    migrate_device(device_folder)
     if without_limit is None or epsilon is not None or example_epsilon is not None:
         ledger.confirm_spending(device_folder, example_epsilon, epsilon)
     if without_limit is not None:
@@ -55,4 +57,5 @@ def forget_device_training(task: str, *, folder: str | Path | None = None) -> No
     training = choose_folder(folder) / "training" / task
     if not training.is_dir():
         raise UsageError(f"the device in {choose_folder(folder)} has not trained task {task}: expected one that it has")
+    migrate_device(choose_folder(folder))
     forget_examples(training)

@@ -15,6 +15,7 @@ from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.site.courier import Courier
 from edgetrain.clients.site.places import OpenData, in_folders
 from edgetrain.contracts import Asked, SitePolicy, SiteStep
+from edgetrain.migrations.folders.sites import check_site_format
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.folder import DurableFolder
 
@@ -68,7 +69,9 @@ class Server:
     def store(self) -> ObjectStore:
         """The site's folder. Its private parent is created on first use."""
         self.folder.parent.mkdir(exist_ok=True, mode=PRIVATE)
-        return DurableFolder(self.folder)
+        store = DurableFolder(self.folder)
+        check_site_format(store, str(self.folder))
+        return store
 
     def tell_courier(self, request: SiteStep) -> Asked:
         """Run the courier, which has the site's keys and talks to the operator, in this process."""

@@ -25,6 +25,7 @@ from edgetrain.clients.site.places import OpenData, Remedies, explained, in_buck
 from edgetrain.contracts import Asked, SiteNotes, SitePolicy, SiteStep, TaskPolicy
 from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK, prefix_of
 from edgetrain.errors import DataFileInvalid, NotDeployed, SiteInvalid, TransientError
+from edgetrain.migrations.folders.sites import check_site_format
 from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection, poll_interval
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import stack_outputs
@@ -71,7 +72,9 @@ class InAccount:
     @cached_property
     def store(self) -> ObjectStore:
         """The site's bucket. Raises `NotDeployed` if its stack is missing."""
-        return S3ObjectStore(self.connection.client("s3"), self._output("Bucket"))
+        store = S3ObjectStore(self.connection.client("s3"), self._output("Bucket"))
+        check_site_format(store, f"the bucket of site {self._policy.name}")
+        return store
 
     @property
     def policy_in_force(self) -> str | None:
@@ -97,7 +100,7 @@ class InAccount:
         The courier is the function that has the site's keys and talks to the operator.
 
         Raises:
-            SiteInvalid: the courier has refused the step, or is of an earlier version that does not know it.
+            SiteInvalid: the courier has refused the step, or does not know it.
             TransientError: it has failed in another way.
         """
         payload = json.dumps(
@@ -114,7 +117,7 @@ class InAccount:
             fault = json.loads(reply["Payload"].read())
             # The deployed function does not know a step or a field of this request.
             if fault.get("errorType") == "ValidationError":
-                raise SiteInvalid(f"an earlier version of Edgetrain has deployed the site: run {self.how_to_deploy}")
+                raise SiteInvalid(f"the deployed site does not know this command: run {self.how_to_deploy}")
             kind = SiteInvalid if fault.get("errorType") == SiteInvalid.__name__ else TransientError
             raise kind(fault.get("errorMessage", "the site's function has failed"))
         return Asked.model_validate_json(reply["Payload"].read())
@@ -157,10 +160,7 @@ class InAccount:
         """
         # This reading is called a *trial*. Only a stack that supports it has the output `Trial`.
         if f"{SITE_OUTPUT_PREFIX}Trial" not in self._outputs():
-            say(
-                "An earlier version has deployed the site, so its own access to the data is not tried: "
-                f"run {self.how_to_deploy}."
-            )
+            say(f"The deployed site cannot try its own access to the data: run {self.how_to_deploy}.")
             return
         if self._policy.instance_type is not None:
             say(f"A job on {self._policy.instance_type} tries to read the data, which takes some minutes ...")

@@ -74,7 +74,7 @@ def _require_trees(spec: TaskSpec | None, run_id: str) -> TaskSpec:
     """Return the `task.json` if it is enough to make the model's file from weights. Raises `UsageError` otherwise."""
     if spec is not None and spec.is_standalone:
         return spec
-    why = "the site has only its network's weights" if spec else "an earlier release has stored only the weights"
+    why = "the site has only its network's weights" if spec else "the site has stored only the weights"
     raise UsageError(
         f"{why}, so a whole model needs the files of the version that run {run_id} has published: "
         "ask the operator for the folder of `edgetrain models download`, and name it with --shared"

@@ -355,8 +355,7 @@ class Site:
             )
         for approval in (approval for approval in approvals if approval.by == "approve"):
             store.delete(list(store.versions(layout.approval(approval.task, program))))
-            # This is recorded as `refused`, and not as a new kind of event. A deployed site may still run an earlier
-            # release, which could not read a log with an unknown event.
+            # A new kind of event would make the log unreadable for the site's functions until they are deployed again.
             self._record(
                 "refused", f"the owner has withdrawn the approval of program {program} for task {approval.task}"
             )

@@ -69,7 +69,6 @@ class Sites:
             account: The number of the site's AWS account.
             server: True in place of an account, for a site on a server of its owner.
             epsilon: Propose this privacy budget for each example. The owner decides.
-                Sites of earlier versions cannot read such an invitation.
 
         Raises:
             UsageError: An argument is invalid, or a site with this name has joined.

@@ -34,7 +34,7 @@ IMPORT_OPTIONS: Final = "options"
 def check_belong(index: DataIndex, trained: TaskLike, whose: str, task: str) -> None:
     """Check that a data set was stored for the labels and shapes of `trained`.
 
-    Fields that a data set of an earlier release lacks are not compared.
+    Fields that the data set does not have are not compared.
 
     Args:
         index: The data set.

@@ -19,7 +19,6 @@ from benchmarks.accuracy.devices import Camera
 from edgetrain.cli.app import app
 from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from tests.helpers.devices.earlier import EarlierDevice, unpack_release
 from tests.helpers.heads import TASK_FILE, TEAMS, make_tickets
 from tests.helpers.sites.serving import join_sites, while_serving
 
@@ -89,28 +88,21 @@ def test_every_entrance_has_each_head(api, tmp_path, monkeypatch):
     check_verdict(operator.train("tickets.py", epochs=10, learning_rate=0.03).wait().verdict)
 
 
-def test_a_device_trains_and_answers_by_head_and_one_of_0_7_answers_with_the_outputs(api, tmp_path, monkeypatch):
+def test_a_device_trains_and_answers_by_head(api, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    unpack_release(tmp_path / "release")
     Path("desks.py").write_text(TASK_FILE)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
     current = Camera(tmp_path / "desks-new")
-    earlier = EarlierDevice(tmp_path / "desks-old")
     np.save("new.npy", NEW)
     with ExitStack() as stack:
-        for seed, device in enumerate((current, earlier)):
-            x, y = make_tickets(200, seed)
-            device.images.mkdir(parents=True)
-            np.savez(device.images / "tickets.npz", x=x, y=np.column_stack([*y.values()]))
-            device.enrol(operator)
-            stack.callback(operator.devices.revoke, device.folder.name)
+        x, y = make_tickets(200, 0)
+        current.images.mkdir(parents=True)
+        np.savez(current.images / "tickets.npz", x=x, y=np.column_stack([*y.values()]))
+        current.enrol(operator)
+        stack.callback(operator.devices.revoke, current.folder.name)
         stack.enter_context(current.training("desks", "--every", "1"))
         result = operator.federate("desks.py", devices=1, rounds=2, device_wait_seconds=60).wait()
         operator.models.rollout("desks", 1)
         words = ("run", "--task", "desks", "--input", tmp_path / "new.npy", "--once")
-        new, old = (
-            [*map(json.loads, subprocess.check_output(one.command(*words)).splitlines())] for one in (current, earlier)
-        )
-    outputs = result.keras_model().predict(NEW, verbose=0)
-    check_answers(new, outputs)
-    np.testing.assert_allclose([[*one["values"].values()] for one in old], np.hstack(outputs), atol=1e-4)
+        answers = [*map(json.loads, subprocess.check_output(current.command(*words)).splitlines())]
+    check_answers(answers, result.keras_model().predict(NEW, verbose=0))

@@ -14,7 +14,6 @@ import edgetrain
 from benchmarks.accuracy.devices import Camera
 from edgetrain.common.reporter import SILENT, Notes
 from edgetrain.sdk.deployment import Deployment
-from tests.helpers.devices.earlier import EarlierDevice, read_refusal, unpack_release
 from tests.helpers.sites.serving import join_sites, while_serving
 
 TASK = """import keras
@@ -72,24 +71,20 @@ def test_every_entrance_keeps_the_shape(api, tmp_path, monkeypatch):
     assert not central.verdict.is_poor
 
 
-def test_a_device_trains_and_answers_and_one_of_0_7_is_asked_to_upgrade(api, tmp_path, monkeypatch):
+def test_a_device_trains_and_answers(api, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    unpack_release(tmp_path / "release")
     Path("pumps.py").write_text(TASK)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
     current = Camera(tmp_path / "pumps-new")
-    earlier = EarlierDevice(tmp_path / "pumps-old")
     np.save("three.npy", SERIES[:3])
     with ExitStack() as stack:
-        for first, device in enumerate((current, earlier)):
-            write_series(device.images / "series.npz", first)
-            device.enrol(operator)
-            stack.callback(operator.devices.revoke, device.folder.name)
-            stack.enter_context(device.training("pumps", "--every", "1"))
+        write_series(current.images / "series.npz", 0)
+        current.enrol(operator)
+        stack.callback(operator.devices.revoke, current.folder.name)
+        stack.enter_context(current.training("pumps", "--every", "1"))
         result = operator.federate("pumps.py", devices=1, rounds=2, device_wait_seconds=60).wait()
         operator.models.rollout("pumps", 1)
         words = ("run", "--task", "pumps", "--input", tmp_path / "three.npy")
         lines = subprocess.check_output(current.command(*words, "--once")).splitlines()
         expected = result.keras_model().predict(SERIES[:3], verbose=0)
         np.testing.assert_allclose(read_values([*map(json.loads, lines)]), expected, atol=1e-4)
-        assert "predicts numbers for each step or pixel" in read_refusal(earlier.command(*words))

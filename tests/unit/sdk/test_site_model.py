@@ -55,7 +55,7 @@ def test_trees_need_nothing_else_unless_an_earlier_release_has_stored_them(store
         answer(store, "prices", "rents")
 
     store.delete(list(store.versions(keys.own_model_spec("west", "prices"))))
-    with pytest.raises(UsageError, match=r"earlier release.*--shared"):
+    with pytest.raises(UsageError, match=r"stored only the weights.*--shared"):
         answer(store, "prices")
     assert np.array_equal(answer(store, "prices", "prices"), wanted)
     with pytest.raises(UsageError, match="would replace the shared model"):

@@ -17,7 +17,6 @@ from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.device.state import State, StateFile
 from edgetrain.common import row_keys
 from edgetrain.contracts import ReportRow, Rollout
-from edgetrain.errors import RequestRefused
 from edgetrain.federated.fleet.health import assess_health
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Number
@@ -227,20 +226,6 @@ def test_a_lost_version_does_not_replace_the_one_that_has_its_number_now(machine
     device.models._remember(etag="")  # an attacker's API ignores it
     device.sync()
     assert (device.models.running.predictor.kind, listed(cloud)[2]) == ("good 1", "unhealthy")
-
-
-def test_an_earlier_deployment_gets_the_report_that_it_knows(machine, cloud):
-    install(machine, ["Heat"], ["Heat", "Noise"])
-    route = cloud.routes["POST /device/reports"]
-
-    def earlier(request):
-        if {"problems", "refused"} & {*json.loads(request.body)}:
-            raise RequestRefused("unknown field", code="body_invalid")
-        return route(request)
-
-    cloud.routes["POST /device/reports"] = earlier
-    assert run(machine, b"Heat\n1\n", FullDisk()) == [(1, 1)]
-    assert cloud.devices.rollout("objects").state == "HALTED"
 
 
 def test_earlier_rows_show_a_device_that_stays_behind():

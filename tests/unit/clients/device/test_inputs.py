@@ -3,7 +3,6 @@
 import errno
 import io
 import json
-import re
 from datetime import timedelta
 from pathlib import Path
 from unittest.mock import ANY
@@ -12,7 +11,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.clients.device import api
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
@@ -22,6 +20,7 @@ from edgetrain.contracts import Manifest
 from edgetrain.errors import UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Text
+from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import spec_for, use_matrices
@@ -180,18 +179,18 @@ def test_only_a_detector_sends(machine, cloud):
     runner_of(machine, None, send="none")[0].once()
 
 
-def test_an_earlier_device_gets_detectors_and_otherwise_advice(machine, cloud, monkeypatch):
+def test_a_device_without_any_model_gets_detectors_and_otherwise_advice(machine, cloud, monkeypatch):
     cloud.roll_out(1)
     device = machine.start()
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "RUNS_ANY_MODEL", {})
+        leave_out(earlier, "any_model")
         device.sync()
         cloud.roll_out(2, model="rows")
         cloud.roll_out(3, model="rows")
         cloud.rollouts.roll_back("objects")
         cloud.now += timedelta(days=2).total_seconds()
         device.sync()
-        assert re.search(r"version 2 of task objects is not a detector.*upgrade Edgetrain", machine.messages[-1])
+        assert "upgrade Edgetrain on the device: version 2 requires the feature any_model" in machine.messages[-1]
     (report,) = list_devices(cloud.devices).devices[0].tasks
     assert (report.version, report.failure, report.upgrade_for) == (1, None, 2)
     assert not [asked for asked in cloud.asked if asked.startswith("file") and "/000001/" not in asked]
@@ -200,20 +199,15 @@ def test_an_earlier_device_gets_detectors_and_otherwise_advice(machine, cloud, m
     assert (report.version, report.upgrade_for) == (2, None)
 
 
-@pytest.mark.parametrize(
-    ("header", "lack"),
-    [("RUNS_LEARNERS", "learners"), ("READS_TEXT", "text_columns"), ("APPLIES_THRESHOLDS", "thresholds")],
-)
-def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
-    machine, cloud, monkeypatch, header, lack
-):
+@pytest.mark.parametrize("lack", ["learner_linear", "text_columns", "thresholds"])
+def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(machine, cloud, monkeypatch, lack):
     cloud.roll_out(1, model="rows")
     device = machine.start()
     models = cloud.rollouts.models
     first = Manifest.model_validate_json(models.get(keys.model_file("objects", 1, keys.MANIFEST_FILE)))
     files = {entry.name: models.get(entry.key) for entry in first.files}
     spec = json.loads(files[keys.SPEC_FILE])
-    if lack == "learners":
+    if lack == "learner_linear":
         spec["learner"] = {"name": "linear", "sums": 1, "max_term": 1, "rounds": 1}
     elif lack == "thresholds":
         spec["kind"] = "classification"
@@ -223,7 +217,7 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
         spec["preprocessing"]["table_columns"] = Columns(Text("note", *spec["x"]["shape"])).to_json()
     files[keys.SPEC_FILE] = json.dumps(spec).encode()
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, header, {})
+        leave_out(earlier, lack)
         device.sync()
         for version in (2, 3):
             cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
@@ -237,18 +231,18 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
 
 
 @pytest.mark.parametrize(
-    ("setting", "header", "lack", "reason"),
+    ("setting", "lack", "reason"),
     [
-        ({"average_iou": 0.6}, "AVERAGES_BOXES", "average_boxes", "averages overlapping boxes"),
-        ({"max_detections": 128}, "REPORTS_MANY_OBJECTS", "many_objects", "reports more than 100 objects in an image"),
+        ({"average_iou": 0.6}, "average_boxes", "requires the feature average_boxes, which it lacks"),
+        ({"max_detections": 128}, "many_objects", "reports more than 100 objects in an image, which it cannot do"),
     ],
 )
 def test_a_device_that_cannot_run_a_detector_keeps_its_version_and_is_told_why(
-    machine, cloud, monkeypatch, setting, header, lack, reason
+    machine, cloud, monkeypatch, setting, lack, reason
 ):
     newer = json.dumps(json.loads(detector("thing")) | setting).encode()
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, header, {})
+        leave_out(earlier, lack)
         cloud.roll_out(1)
         device = machine.start()
         device.sync()
@@ -260,7 +254,7 @@ def test_a_device_that_cannot_run_a_detector_keeps_its_version_and_is_told_why(
         device.sync()
     (report,) = list_devices(cloud.devices).devices[0].tasks
     assert (report.version, report.failure, report.lacks) == (1, None, lack)
-    assert f"version 2 {reason}, which it cannot do" in report.reasons[0]
+    assert f"version 2 {reason}" in report.reasons[0]
     device.sync()
     assert device.models.running.version == 2
 

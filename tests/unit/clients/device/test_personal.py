@@ -264,8 +264,8 @@ def test_it_keeps_its_test_set_out_of_rounds_without_metrics(pump, steps):
 
 def test_after_rounds_of_an_earlier_release_it_is_judged_on_the_usual_test_set(pump, steps):
     done = pump.take_round(5, measures=True)
-    for folder in ("client-state", "identity"):
-        shutil.rmtree(pump.training / folder)
+    shutil.rmtree(pump.training / "client-state")
+    (pump.home / "format.json").unlink()
     for _ in range(2):
         with pump.start():
             pump.look()

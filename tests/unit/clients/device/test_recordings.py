@@ -2,14 +2,12 @@
 
 import json
 import struct
-from dataclasses import replace
 
 import numpy as np
 import pytest
 import soundfile
 
 from edgetrain import keys
-from edgetrain.clients.device import api
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.disk import Disk
@@ -22,9 +20,9 @@ from edgetrain.contracts import LABEL_COLUMN, SiteData
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
-from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet.devices import list_devices
+from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 from tests.helpers.object_sizes import measure_contents
@@ -317,15 +315,15 @@ def test_no_reading_is_in_both_a_devices_training_and_its_test_set(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("kinds", "settings"),
-    [([], LOG), ([replace(LOGS, features=())], LOG.model_copy(update={"slow_channels": {"ax": 3.0}}))],
+    ("lack", "settings"),
+    [("input_logs", LOG), ("several_sensors", LOG.model_copy(update={"slow_channels": {"ax": 3.0}}))],
 )
-def test_an_earlier_device_keeps_its_version_and_is_told_to_upgrade(machine, cloud, monkeypatch, kinds, settings):
+def test_a_device_that_cannot_read_the_input_keeps_its_version(machine, cloud, monkeypatch, lack, settings):
     cloud.roll_out(1, model="rows")
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "KINDS", kinds)
+        leave_out(earlier, lack)
         listener = Listener(machine)
         listener.update(2, settings)()
-    assert (listener.report.version, listener.report.failure, listener.report.lacks) == (1, None, "input_kind")
+    assert (listener.report.version, listener.report.failure, listener.report.lacks) == (1, None, lack)
     listener.device.sync()
     assert listener.report.version == 2

@@ -15,7 +15,6 @@ from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.starting import _examples as open_examples
 from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.trained_examples import open_sides
-from edgetrain.clients.device.unrecorded import ENTRY, HASHES_FILE
 from edgetrain.clients.shared import kept_sides, layout
 from edgetrain.clients.shared.data import choose_division, divide_site_examples, read_examples
 from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
@@ -28,6 +27,7 @@ from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import TicketDeclined, UsageError
 from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.migrations.folders.devices import ENTRY, HASHES_FILE, note_training
 from edgetrain.storage.folder import DurableFolder
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.example_identity import hash_rows
@@ -69,6 +69,7 @@ class Owner:
         self.past = Past(UnrecordedTraining(specs=(spec,)))
         (self.folder / "files").mkdir()
         (self.folder / "files" / "0").write_text(spec.model_dump_json())
+        note_training(self.folder)
 
 
 @pytest.fixture(params=["site", "device"])

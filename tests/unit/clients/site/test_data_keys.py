@@ -96,7 +96,7 @@ def test_a_site_of_an_earlier_version_is_not_asked_for_a_trial(monkeypatch, tmp_
     monkeypatch.setattr(InAccount, "_outputs", lambda _: outputs)
     monkeypatch.setattr(InAccount, "connection", None)
     InAccount(policy, tmp_path, None).try_reading(said.append)
-    assert "is not tried: run `cdk deploy EdgetrainSite`" in said[0]
+    assert "cannot try its own access to the data: run `cdk deploy EdgetrainSite`" in said[0]
 
 
 @pytest.mark.parametrize("key", ["alias/ward", [KEY, "ward"], 7])

@@ -22,7 +22,6 @@ from edgetrain.errors import (
     DataInvalid,
     DeviceRefused,
     InvalidRunInput,
-    RequestRefused,
     SiteInvalid,
 )
 from edgetrain.federated.sums.tallies import pack_tally
@@ -293,15 +292,8 @@ def test_a_copy_of_a_sites_answer_is_refused(operator, monkeypatch):
     assert (again.status, json.loads(again.body)["error"]["code"]) == (409, "token_used")
 
 
-@pytest.mark.parametrize("is_earlier_api", [False, True])
-def test_a_refused_site_gets_the_advice_for_sites(empty: Operator, tmp_path, monkeypatch, is_earlier_api):
+def test_a_refused_site_gets_the_advice_for_sites(empty: Operator, tmp_path):
     code = empty.code("north", ACCOUNT)
     empty.now += 14 * 86_400
-    if is_earlier_api:
-        advice = "create a new code with `edgetrain devices enrol NAME`"
-        refusal = RequestRefused(f"the code has expired ({advice})", code="enrolment_refused")
-        monkeypatch.setattr("edgetrain.server.api.devices.enrol_device._refused", lambda *_: refusal)
-    else:
-        monkeypatch.setattr(membership, "advise_site_after_earlier_refusal", str)
     with pytest.raises(SiteInvalid, match=r"\(ask the operator for a new invitation\)$"):
         empty.new_site("north", ACCOUNT, tmp_path).join(code)

@@ -10,6 +10,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.models.runtime.metrics.score_histograms import count_examples
 from edgetrain.server.history.rounds import RunHistory
 from edgetrain.storage.base import read_record
+from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, put_program, put_version
 from tests.helpers.sites.operator import SITES, Operator, examples_of
@@ -98,7 +99,7 @@ def forget_histograms(operator: Operator, name: str, monkeypatch) -> None:
 
     def run_as_earlier():
         with monkeypatch.context() as patch:
-            patch.setattr("edgetrain.clients.device.api.HISTOGRAM", "")
+            leave_out(patch, "histogram")
             run()
 
     monkeypatch.setattr(operator.sites[name], "run", run_as_earlier)

@@ -7,7 +7,6 @@ import pytest
 from scipy.stats import binomtest
 
 from edgetrain import keys
-from edgetrain.clients.device import api
 from edgetrain.contracts import Manifest, PublishModelRequest
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.federated import weights
@@ -16,6 +15,7 @@ from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.storage.base import read_record
+from tests.helpers.devices.features import leave_out
 from tests.helpers.rounds.federation import RUN, put_version
 from tests.helpers.sites.operator import SITES, Operator, examples_of, scores
 from tests.helpers.sites.peers import pin_all
@@ -104,7 +104,7 @@ def test_the_counts_of_an_earlier_site_are_unknown_and_its_tally_counts(operator
     operator.begin(rounds=0, base_version=1, secure_aggregation=is_masked)
     operator.hand_out(1, "last", is_last=True)
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "OMISSIONS", "")
+        leave_out(earlier, "omissions")
         operator.let_work("west")
     assert not any(b"omissions" in body for _, body in operator.heard)
     operator.collect(1)

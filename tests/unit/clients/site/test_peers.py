@@ -12,7 +12,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.clients.device import api
 from edgetrain.clients.shared import layout
 from edgetrain.clients.site import alone, worker
 from edgetrain.contracts import ReportedRound, TallyQuestion
@@ -27,6 +26,7 @@ from edgetrain.server.api.runs.watched_rounds import WatchedRounds
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.verification.verify_run import verify_run
+from tests.helpers.devices.features import leave_out
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import SITES, Operator, PlayedSite
 from tests.helpers.sites.peers import key_of, pin, pin_all
@@ -133,7 +133,7 @@ def test_earlier_sites_and_those_that_know_the_local_step_mask_against_each_othe
             for name in operator.sites:
                 with monkeypatch.context() as patch:
                     if name == earlier:
-                        patch.setattr(api, "PERSONAL", "earlier")
+                        leave_out(patch, "personal")
                     let_work(operator, name)
 
         with monkeypatch.context() as patch:

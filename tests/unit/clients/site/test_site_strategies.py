@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.clients.device import api
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.clients.shared.rules import check_code
 from edgetrain.clients.site import alone, worker
@@ -19,6 +18,7 @@ from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.strategies import ditto
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.run_history import read_run_record
+from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, scores
@@ -102,7 +102,7 @@ def test_only_a_site_that_knows_the_local_step_is_asked_for_it(operator: Operato
     operator.play()
     operator.hand_out(1, "last", is_last=True)
     operator.let_work("south")
-    monkeypatch.setattr(api, "PERSONAL", "earlier")
+    leave_out(monkeypatch, "personal")
     operator.let_work("north")
     assert made == [("south", 20, strategy == "fedavg")]
     assert (weights.decode(operator.sites["south"].store.get(keys.own_model("south", RUN)))["bias"] == 7).all()

@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.clients.device import api
 from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import ClosedRound, Manifest, ReportedRound, RoundRequest, ServedPointer
 from edgetrain.datasets.holdout.train_test_split import HoldOut
@@ -17,6 +16,7 @@ from edgetrain.federated import weights
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.storage.base import read_record
+from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, put_program, put_version
 from tests.helpers.sites.operator import SITES, Operator, examples_of
@@ -60,7 +60,7 @@ def compute_accuracy(operator: Operator, names, threshold: float, number: int = 
 def let_all_work(operator: Operator, monkeypatch) -> None:
     """West is of a release that does not know thresholds."""
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "THRESHOLDS", "")
+        leave_out(earlier, "thresholds")
         operator.let_work("west")
     operator.let_work("north", "south")
 

@@ -5,11 +5,11 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from edgetrain.clients.device import api
 from edgetrain.clients.shared.turn import Turns
 from edgetrain.clients.shared.weighted_tests import drop_weightless_tests, pool_test_weights
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.server.history.reading import read_facts
+from tests.helpers.devices.features import leave_out
 from tests.helpers.rounds.federation import RUN, put_version
 from tests.helpers.sites.operator import SITES, Operator
 from tests.helpers.sites.peers import pin_all
@@ -46,7 +46,7 @@ def test_the_interval_counts_sources(operator: Operator, monkeypatch, masks: str
     if masks == "peers":
         pin_all(operator)
     if not has_omissions:
-        monkeypatch.setattr(api, "OMISSIONS", "")
+        leave_out(monkeypatch, "omissions")
     put_version(operator.stores)
     operator.begin(rounds=0, base_version=1, secure_aggregation=masks != "none")
     operator.collect(1)
@@ -66,7 +66,7 @@ def test_the_tally_of_a_site_without_the_feature_counts(operator: Operator, monk
     operator.begin(rounds=0, base_version=1, secure_aggregation=is_masked)
     operator.hand_out(1, "last", is_last=True)
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "SUPPLEMENT", "")
+        leave_out(earlier, "supplement")
         operator.let_work("west")
     assert not any(b"supplement" in body for _, body in operator.heard)
     operator.collect(1)

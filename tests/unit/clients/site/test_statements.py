@@ -92,7 +92,7 @@ def test_beside_noisy_sites_an_exact_one_sends_only_two_counts(operator: Operato
 
 @pytest.mark.parametrize("masks", ["keeper", "peers"])
 def test_an_operator_that_asks_for_exact_tallies_gets_no_sum_with_noisy_sites(operator: Operator, masks, monkeypatch):
-    monkeypatch.setattr("edgetrain.server.rounds.participants.measuring.NOISY_TALLY_MARK", "")
+    monkeypatch.setattr("edgetrain.server.rounds.participants.measuring.mark_noisy_tally", str)
     mix_sites(operator, masks)
     operator.collect(1)
     summed = sum_last_tallies(operator)
