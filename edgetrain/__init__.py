@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from edgetrain.common.systems import refuse_other_systems
 from edgetrain.common.usage_reports import disable_usage_reports
-from edgetrain.moved import accept_earlier_names
 
 # A public name is listed three times: in these imports for type checkers, in `__all__`, and in `_MODULES` or
 # `_SUBMODULES`, by which `__getattr__` imports it at run time.
@@ -151,10 +150,9 @@ _SUBMODULES: Final = {
     "tables": "tables",
 }
 
-# These run at every import of the package. They stop on an unsupported system, keep moved modules importable by their
-# earlier names, and switch off the usage reports of libraries, unless the user has set their variables.
+# These run at every import of the package. They stop on an unsupported system, and
+# switch off the usage reports of libraries, unless the user has set their variables.
 refuse_other_systems()
-accept_earlier_names()
 disable_usage_reports()
 
 if not TYPE_CHECKING:  # so that type checkers refuse other names

@@ -7,6 +7,3 @@ from edgetrain.deployment.constructs.federated_training import FederatedTraining
 from edgetrain.deployment.constructs.sites.construct import Site
 
 __all__ = ["FederatedTraining", "Site"]
-
-#: Lets `edgetrain.moved` find the modules that earlier versions had below this name.
-__path__: list[str] = []

@@ -3,6 +3,3 @@
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number, Text
 
 __all__ = ["Category", "Columns", "Date", "Number", "Text"]
-
-#: Lets `edgetrain.moved` find the modules that earlier versions had below this name.
-__path__: list[str] = []

@@ -14,7 +14,7 @@ import numpy as np
 
 from edgetrain.common.decisions import decide_classes
 from edgetrain.common.text.answers import EVERY
-from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, Kind, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
@@ -219,7 +219,7 @@ def decisions_cases() -> list[Case]:
 
 
 def _read(spec: TaskSpec, json_text: str) -> Any:
-    form = Form.from_spec(spec)[0] if TABLE_COLUMNS in spec.preprocessing else None
+    form = Form.from_spec(spec)[0] if spec.input_spec.columns is not None else None
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "typed.json")
         file.write_text(json_text, encoding="utf-8")

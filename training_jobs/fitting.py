@@ -273,19 +273,15 @@ def _evaluate_trained_model(
 
     `beside` has the test examples' weights and sources, and `train` the training examples' indices.
     """
-    from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
     from edgetrain.tasks.tuning import round_to_half
 
     is_detector = learner.spec.kind == "detection"
     min_score = MIN_SCORE
     doubt_score = None
-    # A model that is not a detector and has only backbones of release 0.5 is not rounded, so that its files keep their
-    # bytes.
-    if is_detector or has_backbone_after_0_5(learner.model):
-        # Devices and browsers download this model's file, which float16 halves. Rounding comes before the test,
-        # so that the metrics are those of the published weights.
-        # `tuned` has the backbone's variables if `tune_backbone` has trained them, and is otherwise empty.
-        round_to_half(learner.tuned)
+    # Devices and browsers download this model's file, which float16 halves. Rounding comes before the test,
+    # so that the metrics are those of the published weights.
+    # `tuned` has the backbone's variables if `tune_backbone` has trained them, and is otherwise empty.
+    round_to_half(learner.tuned)
     tested = learner.evaluate(TEST, data.test_x, data.test_y, beside=beside)
     log(f"kept epoch={state.best} {format_metrics(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}

@@ -40,7 +40,7 @@ from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import built_model
-from edgetrain.tasks.compiler.built_programs import make_input_names_entry
+from edgetrain.tasks.compiler.built_programs import add_input_names
 from training_jobs.channels import BaseVersion
 from training_jobs.folders import FEATURES_VARIABLE
 from training_jobs.hyperparameters import Hyperparameters
@@ -138,7 +138,7 @@ class Learner:
         with strategy.scope():
             # `halves` has the frozen front and the trainable head, or is None if the model is not split.
             spec, halves = program_spec(task, name, self.model)
-            self.spec = spec.model_copy(update={"preprocessing": spec.preprocessing | make_input_names_entry(task)})
+            self.spec = add_input_names(spec, task)
             self._head = self.model if halves is None else halves.head
             muon = hyperparameters.optimizer == "muon"
             self._head.compile(Optimizer(rate, self.tuned, muon=muon, global_clipnorm=task.client.clip_norm), loss)
@@ -168,7 +168,7 @@ class Learner:
         variables = program_variables(self.model)
         tuned = {id(variable) for variable in self.tuned}
         # The new spec gets the names of the data's columns, by which weights are carried over to other columns.
-        new = self.spec.model_copy(update={"preprocessing": add_column_names(self.spec, base.index)})
+        new = add_column_names(self.spec, base.index)
         # The base weights' shapes, in the order of this model's variables. They describe a base that has no spec.
         tensors = [TensorSpec(name=name, shape=array.shape) for name, array in base.weights.items()]
         places = {name: place for place, name in enumerate(variables)}

@@ -205,14 +205,11 @@ from edgetrain.contracts.strategies import ROBUST_RULES as ROBUST_RULES
 from edgetrain.contracts.strategies import STRATEGY_DEFAULTS as STRATEGY_DEFAULTS
 from edgetrain.contracts.strategies import WITH_CLIENT_SIDE as WITH_CLIENT_SIDE
 from edgetrain.contracts.strategies import StrategySettings as StrategySettings
-from edgetrain.contracts.tasks import INPUT_NAMES as INPUT_NAMES
-from edgetrain.contracts.tasks import LABEL_COLUMN as LABEL_COLUMN
 from edgetrain.contracts.tasks import SAMPLE_WEIGHT as SAMPLE_WEIGHT
 from edgetrain.contracts.tasks import SOURCES as SOURCES
-from edgetrain.contracts.tasks import TABLE_COLUMNS as TABLE_COLUMNS
-from edgetrain.contracts.tasks import X_RANGE as X_RANGE
 from edgetrain.contracts.tasks import ClassWeight as ClassWeight
 from edgetrain.contracts.tasks import FrozenWeight as FrozenWeight
+from edgetrain.contracts.tasks import InputSpec as InputSpec
 from edgetrain.contracts.tasks import Kind as Kind
 from edgetrain.contracts.tasks import LossName as LossName
 from edgetrain.contracts.tasks import MetricName as MetricName

@@ -187,6 +187,8 @@ class TrainingRecord(Contract):
     code_version: str
     defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
     archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
+    #: The `format` of the `task.json` of the task's program, which the version gets, too.
+    spec_format: Literal[1, 2] | None = Field(default=None, exclude_if=lambda number: number is None)
     #: The model for which a detector's images were imported.
     model: str | None = Field(default=None, exclude_if=lambda model: model is None)
     #: The live version at the start. ScoreModel needs it if that version was rolled out to devices but not promoted,

@@ -1,8 +1,8 @@
 """The JSON form in which a task's `task.json` describes the columns of its table.
 
 A column's *notation* is how the training data wrote its values: the decimal and thousands marks, the time zone, and the
-order of day and month. Earlier devices and sites refuse further fields of a column, so the notations are stored in a
-list of their own, parallel to `columns`.
+order of day and month. The notations do not change what the inputs mean, so they are stored in a list of their own,
+parallel to `columns`.
 
 The *stored form* is a dictionary. Its `columns` has an entry for each column, with its `kind` and its encoding, and
 `missing` has the texts that mean a missing value. `Columns.to_json` adds further keys, such as `IGNORED`. Functions
@@ -63,7 +63,6 @@ def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | No
 def _is_notation(name: str, value: Any) -> bool:
     """Return whether a column's field is stored among the notations.
 
-    `day_first` stays in the column if it is true. Earlier releases store and read it there, and it is part of the
-    checksums of their data.
+    `day_first` stays in the column if it is true, and is then part of the checksum that imported data record.
     """
     return name in ("decimal", "thousands", "zone") or (name == "day_first" and not value)

@@ -16,7 +16,7 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
 #: The key under which a version's lineage (its record of origin) has the `LearnerSpec` of a `Linear` layer. The
-#: published `task.json` has no learner, so that devices with earlier releases can run the model as an ordinary network.
+#: published `task.json` has no learner, so that devices run the model as an ordinary network.
 SOLVED_LAYER: Final = "solved_layer"
 #: For `Trees`, some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear
 #: model from which the trees start. So a run does not count them as rounds without improvement.
@@ -60,10 +60,9 @@ class Trees(LearnerSettings):
         description="The integers in an update. By default the table's width decides.",
     )
     version: Literal[1, 2, 3] = Field(
-        default=1,
-        exclude_if=lambda version: version == 1,
-        description="With 3, which generated tasks have, trees start from a linear model and learn less noise. "
-        "2 does so only for numbers and two classes, and adapts less to the table.",
+        default=3,
+        description="With 3, trees start from a linear model and learn less noise. "
+        "2 does so only for numbers and two classes, and adapts less to the table. 1 has no linear model.",
     )
 
 

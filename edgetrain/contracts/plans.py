@@ -3,27 +3,15 @@
 The compiler (`tasks/compiler/planning/`) derives the plan from a Keras model, and it is stored in `task.json`, the
 description of a training program. A client without a plan trains with LiteRT instead. Only the types and bounds are
 checked here. `native/shapes.py` says which sources, weights and fields each operator takes.
-
-Clients of earlier releases refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not
-know, although they could train it in LiteRT. So such a plan is *stowed*: it is written into the field `preprocessing`,
-where they accept any key. `TaskSpec` calls `with_plan_stowed` when it is written, and `with_plan_unpacked` when it is
-read. A client that does not know all parts of a stowed plan leaves it there, and has no plan.
-
-Clients notice an addition only by an unknown name. So whatever is added to plans needs a new operator, activation or
-field, and must not change the meaning of an existing one.
 """
 
-from collections.abc import Mapping, Sequence
-from typing import Annotated, Any, Final, Literal, get_args
+from typing import Annotated, Any, Final, Literal
 
-from pydantic import Field, ValidationError
+from pydantic import Field
 
 from edgetrain.contracts.base import Contract
 
-#: The key of `preprocessing` for a plan that earlier versions cannot read.
-LATER_PLAN: Final = "edgetrain_plan"
-#: The operators, activations and fields that every version with plans knows. Nothing may be added to them.
-FirstOperator = Literal[
+PlannedOperator = Literal[
     "convolution",
     "depthwise",
     "dense",
@@ -48,11 +36,12 @@ FirstOperator = Literal[
     "layer_normalization",
     "attention",
     "embedding",
+    "recurrent",
     # These two have no source: the result is one of the model's weights, or the step's `values`.
     "parameter",
     "constant",
 ]
-FirstActivation = Literal[
+PlannedActivation = Literal[
     "sigmoid",
     "tanh",
     "gelu",
@@ -69,14 +58,6 @@ FirstActivation = Literal[
     # 1 where the number is not 0, and otherwise 0. It makes masks.
     "nonzero",
 ]
-FIRST_FIELDS: Final = (
-    *("operator", "sources", "weights", "padding", "strides", "size", "relu", "scale", "offset", "leak", "cap"),
-    *("activation", "dilation", "pool_strides", "shape", "start", "groups", "causal", "rate", "epsilon", "momentum"),
-    *("unscaled", "values", "penalties"),
-)
-#: The operators and activations that this release knows. New ones are added here.
-PlannedOperator = Literal[FirstOperator, "recurrent"]
-PlannedActivation = Literal[FirstActivation]
 #: `gru_reset_before` is Keras's GRU with `reset_after=False`.
 CellKind = Literal["simple", "lstm", "gru", "gru_reset_before"]
 CellActivation = Literal["linear", "relu", PlannedActivation]
@@ -150,44 +131,3 @@ class PlanStep(Contract):
     penalties: tuple[tuple[float, float], ...] = _usually((), "The L1 and L2 factors of each weight.", max_length=4)
     cell: PlannedCell | None = _usually(None, "Of a recurrent step.")
     gradient_scale: float = _usually(1.0, "Of the last step: the factor of all gradients.", gt=0)
-
-
-def with_plan_stowed(written: dict[str, Any]) -> dict[str, Any]:
-    """Return the fields of a `task.json`, with its plan in `preprocessing` if earlier versions cannot read it."""
-    if all(map(_is_known_to_all_releases, written.get("plan", ()))):
-        return written
-    others = {name: value for name, value in written.items() if name != "plan"}
-    return others | {"preprocessing": {**written.get("preprocessing", {}), LATER_PLAN: written["plan"]}}
-
-
-def with_plan_unpacked(given: dict[str, Any]) -> dict[str, Any]:
-    """Undo `with_plan_stowed`, unless the plan is from a later version and cannot be read."""
-    preprocessing = given.get("preprocessing")
-    # Nothing is unpacked if the plan is in its usual place.
-    if given.get("plan") or not isinstance(preprocessing, dict):
-        return given
-    plan = _parse_steps(preprocessing.get(LATER_PLAN))
-    if not plan:
-        return given
-    others = {name: value for name, value in preprocessing.items() if name != LATER_PLAN}
-    return given | {"plan": plan, "preprocessing": others}
-
-
-def _is_known_to_all_releases(step: Mapping[str, Any]) -> bool:
-    """Return whether a step, as JSON, has only what the first release with plans knew.
-
-    JSON leaves out the fields that have their defaults, so a newer field matters only if the step uses it.
-    """
-    return (
-        step["operator"] in get_args(FirstOperator)
-        and step.get("activation") in (None, *get_args(FirstActivation))
-        and step.keys() <= {*FIRST_FIELDS}
-    )
-
-
-def _parse_steps(steps: Any) -> Sequence[PlanStep]:
-    """Return the steps of a plan; none if this version does not know all of their parts."""
-    try:
-        return tuple(map(PlanStep.model_validate, steps)) if isinstance(steps, list | tuple) else ()
-    except ValidationError:
-        return ()

@@ -9,18 +9,14 @@ and sound are cut into *windows*, which are answered separately. A *long table* 
 *head* is one of a model's several outputs.
 """
 
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
 from edgetrain.contracts.heads import Head
-from edgetrain.contracts.tasks import Kind, Thresholds
-
-#: The key of `preprocessing` that is set if examples have the shape of images, but were arrays:
-#: their pixels' scale is unknown.
-FROM_ARRAYS: Final = "from_arrays"
+from edgetrain.contracts.tasks import InputKindEntry, Kind, Thresholds
 
 #: The name of a kind of input in a model's interface, such as `rows` (`InputKind.takes`).
 Takes = str
@@ -85,7 +81,7 @@ class ModelInterface(Contract):
         "For the task `digits`: the numbers of paper and of ink. It also takes an image of one digit."
     )
     fit: ImageFit | None = optional("For a trainer that reads its own images: how they are brought to `shape`.")
-    input: dict[str, Any] | None = optional(
+    input: InputKindEntry | None = optional(
         "The kind and the settings that the task declares, such as a rate and channels."
     )
     example: dict[str, Any] | None = Field(description="A valid instance, unless it is an array.")

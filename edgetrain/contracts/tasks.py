@@ -4,14 +4,9 @@ A *program* is what clients run to train. It is usually a Keras model that was c
 C. A task may instead have a *trainer*, which is its own Python code, or a *learner*, which computes the model from sums
 over the examples, as boosted trees do.
 
-Two rules shape the JSON. It is part of the program's id, so a field that has its default is not written. And earlier
-devices and sites refuse unknown fields, so some newer ones are *stowed* in the free dictionary `preprocessing`.
-`TaskSpec` packs and unpacks them, and its users see ordinary fields.
-
 Building a task writes `task.json`. Clients, the server and predictors read it, and most of them know a task only by its
 `TaskSpec`. Further terms:
 
-- *Earlier* devices, sites and versions are those of earlier releases of Edgetrain, which may still be in use.
 - A *host* is any process that runs a program.
 - *Frozen layers* are first layers that are not trained, such as a pretrained *backbone*. *Features* are their output.
 - The *frozen model* is something else: the `model.tflite` that only predicts. The build makes a *template* of it, into
@@ -32,11 +27,12 @@ from edgetrain.contracts.columns import count_buckets
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.learners import SUMS, LearnerSpec
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, choose_score, find_metric
-from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
+from edgetrain.contracts.plans import PlanStep
 from edgetrain.contracts.privacy.uses import TaskOrigin
 from edgetrain.contracts.scaling import LabelScale
 from edgetrain.contracts.trainers import TrainerSpec, settings_read
 from edgetrain.contracts.training_settings import ClientSettings, RunDefaults, TrainingDefaults
+from edgetrain.migrations.records.task_spec import read_input_kind, read_task_spec, write_task_spec
 
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
 #: or objects in an image.
@@ -61,31 +57,10 @@ SAMPLE_WEIGHT: Final = "sample_weight"
 SOURCES: Final = "sources"
 #: The value of `--sources` and of a policy's `person_column` with which no sources are looked for.
 NO_SOURCES: Final = "none"
-#: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`),
-#: and the labels' column.
-TABLE_COLUMNS: Final = "table_columns"
-LABEL_COLUMN: Final = "table_label_column"
-#: The key of `preprocessing` with the names of a model's inputs,
-#: by which sites order the columns of a task that describes none.
-INPUT_NAMES: Final = "input_names"
-#: The key of `preprocessing` with the smallest and the largest input that a task accepts, for sites,
-#: which have only its `task.json`.
-X_RANGE: Final = "x_range"
-#: The key of `preprocessing` with a task's `input_kind` (`edgetrain.inputs`).
-INPUT_KIND: Final = "edgetrain_input"
 #: The name of the `features` tensor if each of its values is a byte times `FEATURE_STEP`. A round of such a program
 #: requires clients that support this.
 ROUNDED_FEATURES: Final = "rounded_features"
 FEATURE_STEP: Final = 1 / 16
-#: The key of `preprocessing` that is true if a detector averages overlapping boxes, and does not search for peaks.
-AVERAGE_BOXES: Final = "average_boxes"
-#: Earlier devices and sites refuse unknown fields. So `task.json` has the `STOWED_FIELDS` of `TaskSpec`, and the
-#: `STOWED_RUN_DEFAULTS` of its `run_defaults`, in `preprocessing`, under their names with the prefix `STOWED`.
-STOWED: Final = "edgetrain_"
-STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds", "non_negative")
-STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
-#: The same for the fields of `dp_sgd` that are newer than it.
-STOWED_DP_SGD: Final = ("label_free_from",)
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
@@ -144,6 +119,37 @@ RATE_ADVICE: Final = " (a smaller learning rate may help)"
 NO_INPUT: Final = TensorSpec(name="x", shape=(0,))
 
 
+#: The settings of a kind of input, as `edgetrain.inputs.base.InputSettings.to_json` writes them.
+InputKindEntry = Annotated[dict[str, Any], AfterValidator(read_input_kind)]
+
+
+class InputSpec(Contract):
+    """How raw data become a model's input. Sites and devices have only this, and not the task's file."""
+
+    kind: InputKindEntry | None = Field(default=None, description="The task's `input_kind`.")
+    columns: dict[str, Any] | None = Field(
+        default=None, description="The encoding of a table's columns (`edgetrain.contracts.columns`)."
+    )
+    label_column: str | None = Field(
+        default=None, description="The column with the labels, if it is not the usual one."
+    )
+    names: tuple[str, ...] = Field(
+        default=(), description="The names of the model's inputs, which order a table's columns if `columns` is null."
+    )
+    range: tuple[float, float] | None = Field(default=None, description="The smallest and the largest valid input.")
+    from_arrays: bool = Field(
+        default=False, description="Whether examples have the shape of images, but were arrays of an unknown scale."
+    )
+
+    def changed(self, **fields: Any) -> Self:
+        """Return a copy with other values in these fields."""
+        return self.model_validate(dict(self) | fields)
+
+
+#: The format of `task.json` that a build writes.
+FORMAT: Final = 2
+
+
 class TaskSpec(Contract):
     """`task.json`: everything that a host needs to run a training program without TensorFlow.
 
@@ -162,7 +168,6 @@ class TaskSpec(Contract):
 
     `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`).
     Without it the program runs in LiteRT everywhere.
-    A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
 
     `heads` describe the parts of the output and of the labels,
     if the model has several outputs (`edgetrain.contracts.heads`).
@@ -173,7 +178,8 @@ class TaskSpec(Contract):
     Only what was counted by class differs too: its metrics, its assessment, and the answers in its `reference.json`.
     """
 
-    format: Literal[1] = 1
+    # A spec is written in the format in which it was read (`edgetrain.migrations.records.task_spec`).
+    format: Literal[1, 2] = FORMAT
     task: Identifier
     title: str
     model: str
@@ -190,68 +196,52 @@ class TaskSpec(Contract):
     metrics: tuple[MetricName, ...] = ()
     # How clients train, unless a run changes it.
     client: ClientSettings
-    # How data become inputs, under keys such as `TABLE_COLUMNS` and `INPUT_KIND`.
+    input_spec: InputSpec = Field(default_factory=InputSpec)
+    # The task's own entries, for the programs of its users.
     preprocessing: dict[str, Any] = Field(default_factory=dict)
     frozen: tuple[FrozenWeight, ...] = ()
     kind: Kind = "classification"
-    statistics: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
-    constrained: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
-    noise: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
-    features: TensorSpec | None = Field(default=None, exclude_if=lambda tensor: tensor is None)
-    constants: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
-    plan: tuple[PlanStep, ...] = Field(default=(), exclude_if=lambda steps: not steps)
-    run_defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
-    training_defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
-    weighted: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
-    masked: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
-    class_weight: ClassWeight | None = Field(default=None, exclude_if=lambda weights: weights is None)
-    trainer: TrainerSpec | None = optional("Set if the program is the task's own Python code (docs/own_trainer.md).")
-    learner: LearnerSpec | None = optional("Set if the model is computed from sums over the examples.")
-    label_scale: LabelScale | None = optional("Set if the program's gradients are those of standardised labels.")
-    heads: tuple[Head, ...] = Field(default=(), exclude_if=lambda heads: not heads)
-    thresholds: Thresholds | None = optional(
-        "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
+    statistics: tuple[str, ...] = ()
+    constrained: tuple[str, ...] = ()
+    noise: int = Field(default=0, ge=0)
+    features: TensorSpec | None = None
+    constants: int = Field(default=0, ge=0)
+    plan: tuple[PlanStep, ...] = ()
+    run_defaults: RunDefaults | None = None
+    training_defaults: TrainingDefaults | None = None
+    weighted: bool = False
+    masked: bool = False
+    class_weight: ClassWeight | None = None
+    trainer: TrainerSpec | None = Field(
+        default=None, description="Set if the program is the task's own Python code (docs/own_trainer.md)."
+    )
+    learner: LearnerSpec | None = Field(
+        default=None, description="Set if the model is computed from sums over the examples."
+    )
+    label_scale: LabelScale | None = Field(
+        default=None, description="Set if the program's gradients are those of standardised labels."
+    )
+    heads: tuple[Head, ...] = ()
+    thresholds: Thresholds | None = Field(
+        default=None,
+        description="Of each class: the one with the largest probability / threshold is predicted. "
+        "Default: the most likely one.",
     )
     non_negative: bool = Field(
         default=False,
-        exclude_if=lambda wanted: not wanted,
         description="Whether a regression answers 0 in place of a negative number. It has no effect on training.",
+    )
+    averages_boxes: bool = Field(
+        default=False, description="Whether a detector averages overlapping boxes, and does not search for peaks."
     )
 
     @model_validator(mode="before")
     @classmethod
-    def _with_its_kind(cls, document: Any) -> Any:
-        """Restore the `kind` of a detector with the loss `centres`, which `_as_earlier_versions` leaves out."""
-        if isinstance(document, dict) and document.get("loss") == "centres":
-            return {"kind": "detection", **document}
-        return document
-
-    @model_validator(mode="before")
-    @classmethod
-    def _with_its_plan(cls, document: Any) -> Any:
-        """Move a stowed `plan` out of `preprocessing`, to its own field."""
-        return with_plan_unpacked(document) if isinstance(document, dict) else document
-
-    @model_validator(mode="before")
-    @classmethod
-    def _unpack_stowed_fields(cls, document: Any) -> Any:
-        """Move the stowed fields out of `preprocessing`, to their own places."""
+    def _read_format(cls, document: Any) -> Any:
         match document:
-            # The pattern makes a copy of the dictionary, so `pop` leaves the caller's document unchanged.
-            case {"preprocessing": {**preprocessing}}:
-                fields = {
-                    name: preprocessing.pop(STOWED + name) for name in STOWED_FIELDS if STOWED + name in preprocessing
-                }
-                if isinstance(defaults := document.get("run_defaults"), dict):
-                    stowed = [name for name in STOWED_RUN_DEFAULTS if STOWED + name in preprocessing]
-                    defaults = defaults | {name: preprocessing.pop(STOWED + name) for name in stowed}
-                    if "dp_sgd" in stowed:
-                        later = [name for name in STOWED_DP_SGD if STOWED + name in preprocessing]
-                        unpacked = {name: preprocessing.pop(STOWED + name) for name in later}
-                        defaults["dp_sgd"] = defaults["dp_sgd"] | unpacked
-                    fields["run_defaults"] = defaults
-                return {**document, **fields, "preprocessing": preprocessing}
-        return document
+            case {"format": int(number)} if number > FORMAT:
+                raise ValueError(f"task.json has format {number}: expected at most {FORMAT}; upgrade Edgetrain")
+        return read_task_spec(document)
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
@@ -270,23 +260,8 @@ class TaskSpec(Contract):
         return self
 
     @model_serializer(mode="wrap")
-    def _as_earlier_versions(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Write the spec as earlier releases did, so that a program keeps its id and earlier clients can read it.
-
-        Fields that follow from others are left out, and newer ones are stowed in `preprocessing`.
-        """
-        written: dict[str, Any] = write(self)
-        if self.kind == "classification" or self.loss == "centres":
-            written.pop("kind", None)
-        if self.reads_own_data:
-            written.pop("y", None)
-        defaults = written.get("run_defaults", {})
-        dp_sgd = defaults.get("dp_sgd", {})
-        for fields, names in ((written, STOWED_FIELDS), (dp_sgd, STOWED_DP_SGD), (defaults, STOWED_RUN_DEFAULTS)):
-            for name in names:
-                if value := fields.pop(name, None):
-                    written["preprocessing"] = {**written.get("preprocessing", {}), STOWED + name: value}
-        return with_plan_stowed(written)
+    def _write_format(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        return write_task_spec(write(self))
 
     @property
     def has_table_defaults(self) -> bool:
@@ -296,18 +271,13 @@ class TaskSpec(Contract):
         `client` settings of such a task also work for a client that trains without a server, so personal models and
         baselines use them.
         """
-        is_network = TABLE_COLUMNS in self.preprocessing and self.trainer is None and self.learner is None
+        is_network = self.input_spec.columns is not None and self.trainer is None and self.learner is None
         return is_network and self.run_defaults is not None and self.run_defaults.strategy is None
 
     @property
     def text_inputs(self) -> int:
-        """Return how many inputs are hashed words of text columns. Earlier devices and sites cannot compute them."""
-        return count_buckets(self.preprocessing.get(TABLE_COLUMNS))
-
-    @property
-    def averages_boxes(self) -> bool:
-        """Return whether the detector averages overlapping boxes. Earlier devices and sites cannot."""
-        return self.preprocessing.get(AVERAGE_BOXES) is True
+        """Return how many inputs are hashed words of text columns."""
+        return count_buckets(self.input_spec.columns)
 
     @property
     def has_fedsgd(self) -> bool:
@@ -455,10 +425,7 @@ class TaskSpec(Contract):
 
     @property
     def most_instances(self) -> int | None:
-        """Return the most images in a request to a detector on a large backbone; None for other models.
-
-        Earlier devices would refuse this field of `detector.json`, so only detectors that they do not get have it.
-        """
+        """Return the most images in a request to a detector on a large backbone; None for other models."""
         # Only detectors on a large backbone have both properties.
         return limits.MAX_SLOW_INSTANCES if self.has_rounded_features and self.averages_boxes else None
 
@@ -480,13 +447,17 @@ class TaskSpec(Contract):
 
     @property
     def has_shaped_numbers(self) -> bool:
-        """Return whether the model predicts numbers for each step or pixel. Earlier devices and sites cannot."""
+        """Return whether the model predicts numbers for each step or pixel."""
         return self.kind == "regression" and bool(self.steps)
 
     @property
     def learned(self) -> tuple[TensorSpec, ...]:
         """Return the weights that have gradients."""
         return tuple(tensor for tensor in self.weights if tensor.name not in self.statistics)
+
+    def with_input(self, **fields: Any) -> Self:
+        """Return a copy with other values in these fields of its `input_spec`."""
+        return self.model_copy(update={"input_spec": self.input_spec.changed(**fields)})
 
     def with_thresholds(self, thresholds: Thresholds | None) -> Self:
         """Return a copy with other thresholds. `edgetrain.common.text.class_settings` parses those that users type."""
@@ -540,7 +511,8 @@ class ProgramPointer(Contract):
 
     `task_sha256` is the checksum of the files that defined the task, and `previous` the build that was current before.
     Data that do not fit a new program use the previous one until the data that were imported with the new program are
-    current. Earlier versions wrote neither, nor the `origin` of the values in the program.
+    current. `origin` says where the values in the program come from. Bare files that were uploaded without a task have
+    neither that nor a checksum.
     """
 
     task: Identifier

@@ -9,9 +9,6 @@ and `DpSgd` for runs that protect single examples (docs/adr/0096-one-private-rec
 *Auxiliary tensors* travel with the weights in the global model and in updates, in named groups, such as Adam's moments.
 A *strategy* is the rule by which the server applies updates; some also have a client side. A *trainer* is a task's own
 training code. Muon is an optimiser that orthogonalises each weight matrix's step.
-
-Fields with `optional` or `exclude_if` are left out of the JSON at their defaults, because devices and sites with an
-earlier release refuse unknown fields.
 """
 
 from collections.abc import Mapping, Sequence
@@ -187,7 +184,7 @@ class ClientSettings(OptimizerSettings):
     def changed(self, given: Mapping[str, Any]) -> Self:
         """Return the settings with these values.
 
-        Earlier settings that contradict them, or are for another optimiser, are removed.
+        Present settings that contradict them, or are for another optimiser, are removed.
 
         Args:
             given: The new values by the names of their fields, such as `{"epochs": 2}`.
@@ -224,8 +221,6 @@ class ClientSettings(OptimizerSettings):
         if self.nesterov and not self.momentum:
             return "nesterov is true: expected a momentum, too"
         return None
-
-    # Users' programs may read the next three properties, so they stay.
 
     @property
     def further(self) -> Mapping[str, GroupShape]:

@@ -17,7 +17,6 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.contracts import INPUT_NAMES
 from edgetrain.datasets.arrays.in_memory import Arrays, ArraySource
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.sources import ClientPart
@@ -42,8 +41,8 @@ from edgetrain.tasks.base import Task, columns_of
 def input_names(task: Task) -> tuple[str, ...]:
     """Return the names of a model's several inputs, in their declared order."""
     # A task from a model's file has the names in its `shapes`. A task that a device or a site rebuilds from `task.json`
-    # has them in its `preprocessing`.
-    return tuple(getattr(getattr(task, "shapes", None), "inputs", ()) or task.preprocessing.get(INPUT_NAMES, ()))
+    # has them in its `input_spec`.
+    return tuple(getattr(getattr(task, "shapes", None), "inputs", ()) or task.input_spec.names)
 
 
 def choose_columns(task: Task, where: str, names: Sequence[str], earlier: Sequence[str] = ()) -> Columns:

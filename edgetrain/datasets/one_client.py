@@ -17,7 +17,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import Words, worded
-from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, SOURCES, TABLE_COLUMNS, X_RANGE, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -224,7 +224,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         # The slice loads inputs that the reader has kept out of memory.
         x = training.x[:]
         test_x, test_y = (x[:0], training.y[:0]) if test is None else (test.x[:], test.y)
-    if source.columns and [*source.columns] != spec.preprocessing.get(INPUT_NAMES):
+    if source.columns and (*source.columns,) != spec.input_spec.names:
         notes.append(f"Task {spec.task} does not name its columns: all sites need them in the same order")
     if "validation" in parts:
         notes.append(f"Validation images, which are neither trained nor tested on: {len(parts['validation'].y):,}")
@@ -267,8 +267,7 @@ class _Described(Task):
 
 def make_reader_task(spec: TaskSpec) -> Task:
     """Return a stand-in for the task, without a model, that has all that the readers of data ask of it."""
-    preprocessing = spec.preprocessing
-    columns = Columns.of_json(preprocessing[TABLE_COLUMNS]) if TABLE_COLUMNS in preprocessing else None
+    columns = None if spec.input_spec.columns is None else Columns.of_json(spec.input_spec.columns)
     # Only detectors have validation images. `task.json` shows them by their loss, or by their kind if they have a
     # trainer.
     has_validation = spec.loss in ("regions", "soft_regions") or (spec.kind == "detection" and spec.trainer is not None)
@@ -281,8 +280,9 @@ def make_reader_task(spec: TaskSpec) -> Task:
         y=spec.y,
         columns=columns,
         is_trainer=spec.trainer is not None,
-        preprocessing=preprocessing,
-        x_range=tuple(preprocessing[X_RANGE]) if X_RANGE in preprocessing else None,
+        preprocessing=spec.preprocessing,
+        input_spec=spec.input_spec,
+        x_range=spec.input_spec.range,
         validation_share=limits.VALIDATION_SHARE if has_validation else 0.0,
     )
 

@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from edgetrain.common.text.folders import files_below, refuse_pipe
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
-from edgetrain.contracts import LABEL_COLUMN
 from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder, Listing
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, find_formats, other_format
 from edgetrain.datasets.decoded import Decoded
@@ -274,7 +273,7 @@ class Folder:
         # `self.tables` is cached for all tasks, so the options are changed only on a copy.
         tables = copy(self.tables)
         if self.options.owner is not None and tables.options.label_column is None:
-            tables.options = replace(tables.options, label_column=task.preprocessing.get(LABEL_COLUMN))
+            tables.options = replace(tables.options, label_column=task.input_spec.label_column)
         return tables
 
     @cached_property

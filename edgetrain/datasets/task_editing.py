@@ -49,7 +49,7 @@ class TaskFile(SourceFile):
         return [str(entry.value) for entry in entries if isinstance(entry, ast.Constant)]
 
     def add_known_columns(self, names: Sequence[str]) -> None:
-        """Add names to `known_columns`, which files of earlier versions lack."""
+        """Add names to `known_columns`, which a file may lack."""
         known = {*self.list_known_columns()}
         node = self.find_value(KNOWN_COLUMNS)
         names = [name for name in dict.fromkeys(names) if name not in known]

@@ -6,7 +6,7 @@ range.
 
 A *kind of input* (`InputKind`) is arrays, tables, images, logs or sound. It differs from `task.kind`, which says what a
 task learns, such as classification. A task's `input_kind` is an instance of the kind's *settings*, such as the length
-of a log's windows. It is stored as JSON in the dict `preprocessing`, as are the task's columns and the range of its
+of a log's windows. It is stored as JSON in the task's `input_spec`, as are the task's columns and the range of its
 input. A published model's `interface` describes its input for the callers of predictions.
 """
 
@@ -16,8 +16,8 @@ from typing import Any, Protocol, TypeVar
 
 from pydantic import ValidationError
 
-from edgetrain.contracts.predictions import FROM_ARRAYS, ModelInterface
-from edgetrain.contracts.tasks import INPUT_KIND, TABLE_COLUMNS, X_RANGE, Kind, TensorSpec
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.contracts.tasks import InputSpec, Kind, TensorSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind, InputSettings
@@ -44,7 +44,7 @@ class TaskLike(Protocol):
     def y(self) -> tuple[TensorSpec, ...]: ...
 
     @property
-    def preprocessing(self) -> Mapping[str, Any]: ...
+    def input_spec(self) -> InputSpec: ...
 
 
 def parse_settings(entry: Mapping[str, Any]) -> InputSettings:
@@ -64,7 +64,7 @@ def parse_settings(entry: Mapping[str, Any]) -> InputSettings:
 
 def find_settings(task: TaskLike) -> InputSettings | None:
     """Return a task's `input_kind`; None if it has none. Raises as `parse_settings` does."""
-    entry = task.preprocessing.get(INPUT_KIND)
+    entry = task.input_spec.kind
     return None if entry is None else parse_settings(entry)
 
 
@@ -97,7 +97,7 @@ def find_declared_kind(task: TaskLike) -> InputKind | None:
         return get_kind(settings.kind)
     if task.kind == "detection":
         return IMAGES
-    return TABLES if task.preprocessing.get(TABLE_COLUMNS) else None
+    return TABLES if task.input_spec.columns else None
 
 
 def find_kind(task: TaskLike) -> InputKind:
@@ -107,16 +107,16 @@ def find_kind(task: TaskLike) -> InputKind:
 
 def guess_kind(task: TaskLike) -> InputKind:
     """Return the kind of a task that declares none: images if it seems to take pixels from 0 to 255, else arrays."""
-    # `FROM_ARRAYS` marks examples that have the shape of images, but came as arrays, so that the scale of their pixels
+    # `from_arrays` marks examples that have the shape of images, but came as arrays, so that the scale of their pixels
     # is unknown. A range of exactly 0 to 255 settles that, and a wider one counts only without the mark.
-    if (bounds := task.preprocessing.get(X_RANGE)) is not None:
-        may_be_images = bounds[0] <= 0 and bounds[1] >= WHITE and FROM_ARRAYS not in task.preprocessing
-        has_pixels = may_be_images or tuple(bounds) == (0, WHITE)
+    if (bounds := task.input_spec.range) is not None:
+        may_be_images = bounds[0] <= 0 and bounds[1] >= WHITE and not task.input_spec.from_arrays
+        has_pixels = may_be_images or bounds == (0, WHITE)
     else:
         # Without a range, only a classifier with one class for the whole example is taken for one of images. Labels
         # with a shape mean a class for each step or pixel, and such a task takes arrays unless it declares otherwise.
         has_steps = any(labels.shape for labels in task.y[:1])
-        has_pixels = task.kind == "classification" and not has_steps and FROM_ARRAYS not in task.preprocessing
+        has_pixels = task.kind == "classification" and not has_steps and not task.input_spec.from_arrays
     return IMAGES if has_pixels and is_like_image(task.x.shape) else ARRAYS
 
 

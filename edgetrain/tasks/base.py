@@ -24,6 +24,7 @@ from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, T
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.contracts.scaling import LabelScale
+from edgetrain.contracts.tasks import InputSpec
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.notes import Note
@@ -152,6 +153,8 @@ class Task(ABC):
     client: ClassVar[ClientSettings]
     #: What a host must do to raw input before it calls the program.
     preprocessing: ClassVar[Mapping[str, Any]]
+    #: How raw data become its input. It follows from `columns`, `input_kind` and `label_column`.
+    input_spec: ClassVar[InputSpec] = InputSpec()
     #: Whether a detector averages the overlapping boxes of an object, instead of reporting only the best cell's box.
     average_boxes: ClassVar[bool] = False
     #: The column of a table that contains the classes, unless an import names another.

@@ -90,11 +90,6 @@ class BuiltModel:
     from_builder: Any
     adapted: Any
 
-    @property
-    def ready(self) -> Any:
-        """Return `adapted`. The training job in a copy of an earlier release's application uses this name."""
-        return self.adapted
-
 
 def built_model(task: Task, name: str) -> BuiltModel:
     """Build a model as `build_model` does, and also return its form before the adaptation."""

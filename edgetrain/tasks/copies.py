@@ -25,7 +25,7 @@ from edgetrain.tasks.keras_internals import (
     wrapped_arguments,
     wrapped_function,
 )
-from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
+from edgetrain.tasks.pretrained.table import MARK
 
 
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
@@ -113,9 +113,7 @@ def with_weights(model: Any, source: Any) -> Any:
         # The mark identifies the layers of a pretrained backbone, and a config does not have it.
         if hasattr(other, MARK):
             setattr(layer, MARK, getattr(other, MARK))
-        # An attached licence counts for a program's id. So copies of the backbones of release 0.5 get none, and their
-        # programs keep their ids.
-        if hasattr(other, "licence") and has_backbone_after_0_5(other):
+        if hasattr(other, "licence"):
             layer.licence = other.licence
         # Layers such as Normalization cache values that they compute from their weights. This computes them again.
         if hasattr(layer, "finalize_state"):

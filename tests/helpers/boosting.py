@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, InputSpec, TaskSpec, TensorSpec
 from edgetrain.federated.learners.base import Batch, Model, Step
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform
 from edgetrain.federated.learners.trees.learner import TreesLearner
@@ -28,7 +28,7 @@ def make_spec(columns: Columns | int, kind: str = "regression", labels: int = 1,
         labels=tuple(map(str, range(labels))),
         loss="softmax_cross_entropy" if kind == "classification" else "mean_squared_error",
         client=ClientSettings(epochs=1, batch_size=1, learning_rate=1),
-        preprocessing={} if isinstance(columns, int) else {TABLE_COLUMNS: columns.to_json()},
+        preprocessing={} if isinstance(columns, int) else InputSpec(columns=columns.to_json()),
         kind=kind,
         class_weight=class_weight,
     )

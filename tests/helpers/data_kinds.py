@@ -10,8 +10,7 @@ import numpy as np
 import soundfile
 from PIL import Image
 
-from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.inputs import Sound, Windows
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.base import Task
@@ -22,7 +21,7 @@ from tests.helpers.fakes.tasks import edited
 LABELS = ("bus", "train")
 COLUMNS = Columns(Number("a"), Number("b"))
 ROWS = edited(LABELS, x=TensorSpec(name="x", shape=(2,)))
-TABLE = ROWS.changed(columns=COLUMNS, preprocessing={"table_columns": COLUMNS.to_json()})
+TABLE = ROWS.changed(columns=COLUMNS, input_spec=InputSpec(columns=COLUMNS.to_json()))
 IMAGES = edited(LABELS, x=TensorSpec(name="x", shape=(4, 4, 3)))
 DETECTOR = get_task("detection").with_labels(LABELS)
 #: Example `n` begins with the number `10 n` and has the class `n % 2`.
@@ -72,7 +71,7 @@ def sounds(folder):
 
 
 def declare(settings):
-    return edited(LABELS, x=TensorSpec(name="x", shape=settings.shape), preprocessing={INPUT_KIND: settings.to_json()})
+    return edited(LABELS, x=TensorSpec(name="x", shape=settings.shape), input_spec=InputSpec(kind=settings.to_json()))
 
 
 def boxes(form):

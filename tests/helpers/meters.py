@@ -7,7 +7,6 @@ import pandas as pd
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.inputs import Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from tests.helpers.fakes.predictors import spec_for
@@ -24,7 +23,7 @@ def make_meter(hours, seed=0, level=1):
 
 
 def describe_forecaster(settings=FORECAST):
-    return spec_for(settings.shape, settings.channels[:1], "regression", **{INPUT_KIND: settings.to_json()})
+    return spec_for(settings.shape, settings.channels[:1], "regression", input_kind=settings.to_json())
 
 
 def make_forecaster(settings=FORECAST):

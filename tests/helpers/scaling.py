@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from edgetrain.contracts import TABLE_COLUMNS, DpSgd, LabelScale, RunDefaults, TaskSpec, TensorSpec
+from edgetrain.contracts import DpSgd, InputSpec, LabelScale, RunDefaults, TaskSpec, TensorSpec
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.programs import SPEC
 
@@ -23,7 +23,7 @@ def make_table_spec(**changes) -> TaskSpec:
         "loss": "mean_squared_error",
         "labels": ("price",),
         "metrics": ("mean_absolute_error",),
-        "preprocessing": {TABLE_COLUMNS: COLUMNS.to_json()},
+        "input_spec": InputSpec(columns=COLUMNS.to_json()),
         "label_scale": LABEL,
         "run_defaults": WITH_DP_SGD,
     }

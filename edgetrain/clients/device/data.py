@@ -36,7 +36,7 @@ from edgetrain.common.memory import usable_memory
 from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.printable import shortened
-from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
+from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.contracts.sites.divisions import Division
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.holdout.train_test_split import own_test_set
@@ -343,7 +343,7 @@ class DataFolder:
                 raise own_test_set()
         # `read.columns` is set for tables whose columns the task does not describe. The task must then list the same
         # names in the same order, because no run can check that all devices have the same order.
-        if read.columns and [*read.columns] != spec.preprocessing.get(INPUT_NAMES):
+        if read.columns and (*read.columns,) != spec.input_spec.names:
             raise DataFileInvalid(
                 f"task {spec.task} does not name the columns of the tables in {self._path}: "
                 "expected arrays, or a task with columns"

@@ -17,7 +17,11 @@ def _packages(*names: str) -> tuple[str, ...]:
 
 
 #: Running a model needs these, so every artifact has them.
-_CORE: Final = ("edgetrain/*.py", *_packages("contracts", "common", "inputs", "federated", "models"))
+_CORE: Final = (
+    "edgetrain/*.py",
+    *_packages("contracts", "common", "inputs", "federated", "models"),
+    *_packages("migrations/*.py", "migrations/records", "migrations/task_files"),
+)
 #: The code that builds a training program. A change to it invalidates the cached programs.
 PROGRAM: Final = (*_CORE, *_packages("tasks"))
 #: A site in Lambda enrols and calls the API as a device does, with these modules. No function needs the others.

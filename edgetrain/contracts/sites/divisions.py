@@ -1,7 +1,10 @@
 """How a site or a device has divided its data into a training and a test set (ADR 61). None of this leaves it."""
 
 import hashlib
+import json
 from typing import Self
+
+from pydantic_core import to_jsonable_python
 
 from edgetrain.contracts.base import Contract
 from edgetrain.contracts.sites.data import SiteData
@@ -29,7 +32,8 @@ class Division(Contract):
     @property
     def encoding(self) -> str:
         """Return a text that is the same if files give the same examples."""
-        spec = self.spec.model_dump_json(include={"kind", "x", "y", "labels", "heads", "preprocessing"})
+        names = ("kind", "x", "y", "labels", "heads", "input_spec", "preprocessing")
+        spec = json.dumps(to_jsonable_python([getattr(self.spec, name) for name in names]), sort_keys=True)
         return spec + self.settings.model_dump_json(exclude={"test_share", "test_by"}, exclude_defaults=True)
 
     @property

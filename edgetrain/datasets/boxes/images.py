@@ -586,7 +586,3 @@ def _make_source_image(image: AnnotatedImage) -> SourceImage:
         for box in image.boxes
     )
     return SourceImage(entry, objects, image.read)
-
-
-#: An alias for users' code that imports `ImageSource` by its earlier name.
-PictureSource = ImageSource

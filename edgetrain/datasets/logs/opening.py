@@ -31,7 +31,7 @@ from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
+from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, find_copies
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
@@ -80,7 +80,7 @@ def open_logs(folder: Folder, task: Task) -> Logs:
     label = given or (task.label_column if has_classes else task.labels[0])
     # An owner's labels are by default in the same column as those of the operator's data.
     if given is None and folder.options.owner is not None:
-        label = task.preprocessing.get(LABEL_COLUMN) or label
+        label = task.input_spec.label_column or label
     named = parse_sensors(folder.options.input_options.get("sensors"))
     if named is not None and {*map(plain, named)} != {*map(plain, settings.sensors)}:
         task_sensors = listed(settings.sensors) or "none"

@@ -296,8 +296,8 @@ def _choose_cutting(
     """Return the fields of `Windows` that say where windows and their labels lie."""
     if options.ahead is None:
         length, hop = choose_lengths(options, clock.rate, may_be_private=origin.kind == "public")
-        # `label_at` matters for numbers, whose label is the value at the window's end. For classes it keeps its
-        # default.
+        # `label_at` matters for numbers, whose label is the value at the window's end. Classes have
+        # no use for it.
         return {"length": length, "hop": hop, "label_at": "mean" if survey.classes else "end"}
     ahead = fit_horizon(options.ahead, calendar)[0]
     # A sample does not show the number of rows, and a task for private runs must not depend on it.
@@ -328,8 +328,6 @@ def _choose_cutting(
         # This adds a channel with the month, or else with the hour of the week. Steps of a week or more would always
         # get the same hour.
         "has_calendar": has_months or (clock.is_dated and 1 / clock.rate < WEEK),
-        # With version 2 of `Windows`, the model knows the seasons of a year.
-        "version": 2,
         "steps": calendar.unit,
         "working_days": tuple(WEEKDAYS[day] for day in calendar.working_days),
     }

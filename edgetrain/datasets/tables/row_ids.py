@@ -12,7 +12,6 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.text.names import plain
-from edgetrain.contracts import INPUT_NAMES
 from edgetrain.datasets.holdout.id_names import Naming, judge_name
 from edgetrain.datasets.holdout.ids import IdFinder, choose_by_name, read_ids
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources
@@ -36,7 +35,7 @@ def choose_people_by_name(task: Task, names: Sequence[str]) -> str | None:
     columns = columns_of(task)
     if columns is not None and columns.sources in names:
         return columns.sources
-    inputs = {*map(plain, (*(columns.names if columns else ()), *task.preprocessing.get(INPUT_NAMES, ())))}
+    inputs = {*map(plain, (*(columns.names if columns else ()), *task.input_spec.names))}
     return choose_by_name([name for name in names if plain(name) not in inputs and judge_name(name) > Naming.THING])
 
 

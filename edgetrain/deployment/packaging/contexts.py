@@ -13,12 +13,11 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.application import artifacts
-from edgetrain.common.application.sources import PACKAGE, read_files
+from edgetrain.common.application.sources import read_files
 from edgetrain.common.whole_files import create_folder, write_files
 from edgetrain.deployment.packaging.archive import digest
 from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.targets import Target, aws_target
-from edgetrain.moved import find_current_name
 
 #: Earlier copies of the application import these two from here.
 DOCKERFILE: Final = artifacts.DOCKERFILE
@@ -51,19 +50,6 @@ def site_context(target: Target, application: Path, requirements: Iterable[str] 
 def serving_context(application: Path) -> Path:
     """Return the build context of the endpoints' image."""
     return cached_folder(application / SERVING_CACHE, read_files(application, artifacts.SERVING_IMAGE))
-
-
-def contents(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
-    """Return name -> content for a build context, for the stacks in a user's earlier copy of the application.
-
-    Those stacks list the parts of `edgetrain` for the training image by paths that have moved since. They get the whole
-    package in place of these parts.
-    """
-    patterns = list(patterns)
-    # `find_current_name` takes a module's dotted name, and returns None unless that module has moved.
-    if any(find_current_name(pattern.removesuffix(".py").replace("/", ".")) for pattern in patterns):
-        patterns = [PACKAGE, *(pattern for pattern in patterns if not pattern.startswith(f"{PACKAGE}/"))]
-    return read_files(application, patterns)
 
 
 def cached_folder(cache: Path, entries: Mapping[str, bytes]) -> Path:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from edgetrain.common.array_types import Float64, Int64
-from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.declarations import find_kind
 
 if TYPE_CHECKING:
@@ -61,12 +61,12 @@ class Layout:
 
 def find_columns(spec: TaskSpec) -> "Columns | None":
     """Return a task's columns if the layers that learn get exactly as many inputs as these give; otherwise None."""
-    if TABLE_COLUMNS not in spec.preprocessing:
+    if spec.input_spec.columns is None:
         return None
     # Imported here, so that the functions of other runs start without the readers of tables.
     from edgetrain.inputs.tables.columns import Columns
 
-    columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+    columns = Columns.of_json(spec.input_spec.columns)
     return columns if spec.seen.shape == (columns.width,) else None
 
 

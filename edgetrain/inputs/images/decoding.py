@@ -466,7 +466,3 @@ def _rgb(image: Image.Image) -> Image.Image:
             raise damaged("its transparency does not fit its colours") from error
         return Image.alpha_composite(Image.new("RGBA", image.size, "white"), rgba).convert("RGB")
     return image if image.mode == "RGB" else image.convert("RGB")
-
-
-#: The earlier name, which the manual has shown.
-read_picture = read_image

@@ -77,12 +77,12 @@ class Windows(InputSettings):
         sensor_column: the column that names a row's sensor, if they share a file.
         slow_channels: the seconds for which a reading stays valid,
             for each channel that is too slow to be interpolated.
-        label_at: which of a window's numbers is its label: their mean, or the one at its end.
+        label_at: which of a window's numbers is its label: the one at its end, or their mean. Not for forecasts.
         ahead: for a forecast, the samples from a window's last one to the reading of the first channel
             that is its label.
         has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began,
             or in steps of months with the month, from 0 for January.
-        version: with 2, which generated forecasts have, the model knows the seasons of a year,
+        version: for a forecast. With 2 the model knows the seasons of a year,
             and owners measure all naive answers.
         steps: with "days" or "months", a forecast's step is a whole number of these on the log's own clock.
             `rate` says how many.
@@ -94,7 +94,8 @@ class Windows(InputSettings):
             With `steps`, those in which the days begin: a row at midnight there is read as that day,
             in whichever zone it is written.
         has_short_dates: whether the clock has periods such as `1949-01`, or digits such as `20210101`,
-            which otherwise are numbers.
+            which otherwise are numbers. By default only with `has_calendar` or steps of at least a day,
+            and without a `time_unit`.
     """
 
     kind: ClassVar[str] = "logs"
@@ -111,25 +112,38 @@ class Windows(InputSettings):
     missing: tuple[str, ...] = ()
     decimal: Literal[".", ","] | None = None
     day_first: bool | None = None
-    # Earlier devices refuse unknown fields, so JSON has these only if they are used.
-    sensors: tuple[str, ...] = Field(default=(), exclude_if=lambda sensors: not sensors)
-    sensor_column: str = Field(default=SENSOR_COLUMN, exclude_if=lambda name: name == SENSOR_COLUMN)
-    slow_channels: dict[str, PositiveFloat] = Field(default={}, exclude_if=lambda channels: not channels)
-    label_at: Literal["mean", "end"] = Field(default="mean", exclude_if=lambda place: place == "mean")
-    ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES, exclude_if=lambda ahead: not ahead)
-    has_calendar: bool = Field(default=False, exclude_if=lambda has_calendar: not has_calendar)
-    has_short_dates: bool = Field(default=False, exclude_if=lambda has_short_dates: not has_short_dates)
-    series_columns: tuple[str, ...] = Field(default=(), exclude_if=lambda columns: not columns)
-    zones: tuple[Zone, ...] = Field(default=(), exclude_if=lambda zones: not zones)
-    version: Literal[1, 2] = Field(default=1, exclude_if=lambda version: version == 1)
-    steps: StepUnit | None = Field(default=None, exclude_if=lambda steps: steps is None)
-    working_days: tuple[Weekday, ...] = Field(default=(), exclude_if=lambda days: not days)
-    is_total: bool = Field(default=False, exclude_if=lambda is_total: not is_total)
+    sensors: tuple[str, ...] = ()
+    sensor_column: str = SENSOR_COLUMN
+    slow_channels: dict[str, PositiveFloat] = Field(default={})
+    label_at: Literal["mean", "end"] = "end"
+    ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES)
+    has_calendar: bool = False
+    has_short_dates: bool = True
+    series_columns: tuple[str, ...] = ()
+    zones: tuple[Zone, ...] = ()
+    version: Literal[1, 2] = 2
+    steps: StepUnit | None = None
+    working_days: tuple[Weekday, ...] = ()
+    is_total: bool = False
+
+    @model_validator(mode="before")
+    @classmethod
+    def _switch_off_unsuitable_defaults(cls, given: Any) -> Any:
+        """Give the settings that do not apply to these windows the values that have no effect."""
+        if not isinstance(given, dict):
+            return given
+        unsuitable: dict[str, Any] = {"label_at": "mean"} if given.get("ahead") else {"version": 1}
+        # A sensor's clock that counts from 2021 or 150101 must not be taken for dates.
+        is_slow = isinstance(rate := given.get("rate"), int | float) and rate <= 1 / DAY
+        if given.get("time_unit") or not (is_slow or given.get("has_calendar")):
+            unsuitable["has_short_dates"] = False
+        return unsuitable | given
 
     @model_validator(mode="after")
     def _check_calendar(self) -> Self:
         if self.version == 1 and (self.steps or self.working_days or self.is_total or self.zones):
-            raise ValueError("steps, working_days, is_total and zones need version=2: add that")
+            remedy = "remove version=1" if self.ahead else "expected ahead, too"
+            raise ValueError(f"steps, working_days, is_total and zones need version=2: {remedy}")
         if self.version > 1 and not self.ahead:
             raise ValueError("version is for forecasts: expected ahead, too")
         if self.steps and not self.time_column:
@@ -249,8 +263,8 @@ class Windows(InputSettings):
     def name_summed_answers(self) -> list[str] | None:
         """Return the names of the naive answers whose errors owners add up, or None for all of them.
 
-        These sums have a fixed size under secure aggregation, so a forecast of version 1 keeps the answers that its
-        earlier clients know (ADR 81).
+        These sums have a fixed size under secure aggregation, so a forecast of version 1 has only the last value
+        and the seasons of a day and a week (ADR 81).
         """
         if self.version > 1:
             return None
@@ -347,13 +361,17 @@ class Windows(InputSettings):
         """Return the settings that decide which windows a log gives."""
         # A change of any of these settings makes stored examples unusable. One of those in `describe_meaning` makes
         # trained weights unusable, too.
-        further = self.model_dump(mode="json", include={"hop", "max_gap", "missing", "slow_channels", "label_at"})
+        further = self.model_dump(mode="json", include={"hop", "max_gap", "missing"})
+        if self.slow_channels:
+            further["slow_channels"] = dict(self.slow_channels)
+        if self.label_at != "mean":
+            further["label_at"] = self.label_at
         return self.describe_meaning() | further
 
     def describe_meaning(self) -> dict[str, Any]:
-        """Return the settings that give a window's numbers their meaning."""
+        """Return the settings that give a window's numbers their meaning, without those that are off."""
         fields = {"channels", "rate", "length", "ahead", "has_calendar", "steps", "working_days"}
-        return self.model_dump(mode="json", include=fields)
+        return {name: value for name, value in self.model_dump(mode="json", include=fields).items() if value}
 
     def name_protected(self) -> str:
         """Return the noun for an example."""

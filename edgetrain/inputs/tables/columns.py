@@ -240,12 +240,6 @@ class Columns:
         sources: The column of ids, such as a patient's, whose rows are all trained on or all tested.
     """
 
-    # These defaults are for objects that an earlier release has cached without these attributes.
-    added: tuple[str, ...] = ()
-    ignored: tuple[str, ...] = ()
-    with_rare: tuple[str, ...] = ()
-    sources: str | None = None
-
     def __init__(
         self,
         *columns: Column,

@@ -18,7 +18,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
-from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT, TABLE_COLUMNS, Kind, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, Kind, TaskSpec
 from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
@@ -72,14 +72,14 @@ class Form:
         Raises:
             UsageError: its data were not tables.
         """
-        if TABLE_COLUMNS not in spec.preprocessing:
+        if spec.input_spec.columns is None:
             raise UsageError(
                 f"task {spec.task} has no columns: expected a model that was trained on tables, "
                 "imported with this version"
             )
-        columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+        columns = Columns.of_json(spec.input_spec.columns)
         # Without a label column, `create` takes the labels' own names as those of their columns.
-        label = spec.preprocessing.get(LABEL_COLUMN) or ("label" if spec.kind == "classification" else None)
+        label = spec.input_spec.label_column or ("label" if spec.kind == "classification" else None)
         return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
 
     def adapt_reading(self, given: Reading) -> Reading:

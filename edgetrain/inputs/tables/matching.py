@@ -28,7 +28,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.values import number_of
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
 
 
@@ -161,9 +161,9 @@ def match_classes(old: TaskSpec, new: TaskSpec) -> NameMatch:
 
 def find_columns(spec: TaskSpec) -> Columns | None:
     """Return a model's columns, or its named inputs as columns of numbers. None: its inputs have no names."""
-    if (table := spec.preprocessing.get(TABLE_COLUMNS)) is not None:
+    if (table := spec.input_spec.columns) is not None:
         return Columns.of_json(table)
-    names = spec.preprocessing.get(INPUT_NAMES)
+    names = spec.input_spec.names
     return Columns(*map(Number, names)) if names else None
 
 

@@ -40,7 +40,7 @@ class TypedCsv:
     Attributes:
         header: its byte order mark, and the line with the names of its columns if it has one.
         separators: those outside quotes in its first row.
-            An earlier release's file may have both, and a single column has none.
+            A row may have both, and a single column has none.
     """
 
     header: bytes

@@ -144,7 +144,7 @@ def read_categories(
     answers = place_answers(values) if alone else _answers_together(table, place, values)
     # If all categories are numbers, the words in `NO_NUMBER`, such as `none`, are gaps and not unknown categories.
     are_numbers = sum(map(len, by_number.values())) == len(values)
-    by_number.setdefault("-0", by_number.get("0", []))  # earlier tasks may have both as categories
+    by_number.setdefault("-0", by_number.get("0", []))  # a task may have both as categories
 
     def read(cell: Cell) -> float:
         # A category's own text is tried before the usual words for gaps, so that `NA` can be a category.

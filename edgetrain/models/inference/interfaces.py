@@ -4,7 +4,7 @@ The API shows the interface to callers, and the predictor checks their input aga
 This module does not import NumPy.
 
 An *instance* is one input in a request for predictions. A `spec` is a version's `task.json`, or the `detector.json` of
-a detector. Its `preprocessing` has entries such as the columns of a table, and the range of the inputs. `spec.kind` is
+a detector. Its `input_spec` has the columns of a table, and the range of the inputs. `spec.kind` is
 what the model learns, whereas a *kind of input* (`edgetrain.inputs.base`) is what it takes, such as tables or sound.
 `steps` is the shape of an example's time steps or pixels, if each gets its own answer. `heads` are the outputs of a
 model that has several. A *trainer* is a task's own training code, whose versions are served as ONNX models.
@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from edgetrain import keys, limits
-from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
+from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import IGNORED, column_entries
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import InputColumn, ModelInterface, OnnxSpec
@@ -44,7 +44,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         return _describe_detector(spec, (spec.input.height, spec.input.width, 3))
     if spec.kind == "detection":
         return _describe_detector(spec, spec.x.shape)
-    table = spec.preprocessing.get(TABLE_COLUMNS)
+    table = spec.input_spec.columns
     entries = [] if table is None else column_entries(table)
     kind = find_kind(spec)
     declared = find_settings(spec)
@@ -64,7 +64,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         steps=spec.steps,
         thresholds=spec.thresholds,
         heads=spec.heads or None,
-        x_range=spec.preprocessing.get(X_RANGE),
+        x_range=spec.input_spec.range,
         ink=_find_ink_levels(spec) if kind is ARRAYS else None,
         input=None if declared is None else declared.to_json(),
         example={entry["name"]: _make_example_value(entry) for entry in entries} or settings.make_example(),
@@ -103,9 +103,9 @@ def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
     """Return the columns of the tables that a task leaves out on purpose.
 
-    They are not a field of `ModelInterface`, because devices with earlier releases have to be able to read that record.
+    They are not a field of `ModelInterface`, because they do not change what a caller has to send.
     """
-    table = None if isinstance(spec, DetectorSpec) else spec.preprocessing.get(TABLE_COLUMNS)
+    table = None if isinstance(spec, DetectorSpec) else spec.input_spec.columns
     return () if table is None else tuple(table.get(IGNORED, ()))
 
 

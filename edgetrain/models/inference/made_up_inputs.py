@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import X_RANGE, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.centres import BOXES
@@ -48,7 +48,7 @@ def make_self_test(model: bytes, spec: TaskSpec, share: float = RELATIVE_TOLERAN
     # higher one is kept, so machines may disagree on them.
     output = loaded.output(BOXES if spec.kind == "detection" else LOGITS)
     # A detector takes pixel values. Any other task may declare the range of its inputs.
-    bounds = (0, 255) if spec.kind == "detection" else spec.preprocessing.get(X_RANGE)
+    bounds = (0, 255) if spec.kind == "detection" else spec.input_spec.range
     found = find_finite_answer(loaded, output, bounds)
     return None if found is None else encode_self_test(found, output, spec.x.size, share)
 

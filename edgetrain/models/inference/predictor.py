@@ -25,7 +25,7 @@ from pydantic import ValidationError
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import Words
-from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, Contract, TaskSpec
+from edgetrain.contracts import Contract, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.predictions import ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramInvalid
@@ -97,7 +97,7 @@ class Predictor:
             self.model = detector.model
             return
         self.spec = spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
-        self.label_column = spec.preprocessing.get(LABEL_COLUMN) or self.label_column
+        self.label_column = spec.input_spec.label_column or self.label_column
         if spec.kind == "detection" and spec.trainer is None:
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
         if spec.trainer is None:
@@ -117,7 +117,7 @@ class Predictor:
             self.output = self._onnx.output
             self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
             self.detector = self.model if isinstance(self.model, OnnxDetector) else None
-        if TABLE_COLUMNS in spec.preprocessing:
+        if spec.input_spec.columns is not None:
             # The second result, the columns, is not needed here.
             self.form = Form.from_spec(spec)[0]
             if in_batches and isinstance(self.model, FrozenModel):

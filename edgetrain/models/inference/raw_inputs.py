@@ -3,16 +3,13 @@
 A task may not know the names of its columns, or whether its examples came from image files. Only the imported data
 set's index does, so these facts are added when a version is published.
 
-`spec` is the content of `task.json`, and its `preprocessing` describes how raw input becomes an example. A *training
+`spec` is the content of `task.json`, and its `input_spec` describes how raw input becomes an example. A *training
 job* trains centrally in SageMaker. A version's *reference* has histograms of its test examples, with which its later
 input is compared to detect drift.
 """
 
-from typing import Any
-
-from edgetrain.contracts import AT_SITES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
+from edgetrain.contracts import AT_SITES, DataIndex, TaskSpec
 from edgetrain.contracts.drift import Reference
-from edgetrain.contracts.predictions import FROM_ARRAYS
 from edgetrain.federated.fleet.histograms import shorten_name
 from edgetrain.inputs.arrays.summaries import name_input
 from edgetrain.inputs.declarations import (
@@ -22,37 +19,34 @@ from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.models.inference.outliers import compute_ranges
 
 
-def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
-    """Return a copy of the task's `preprocessing` with the data set's input columns and label column, if known."""
-    preprocessing = dict(spec.preprocessing)
+def add_column_names(spec: TaskSpec, index: DataIndex | None) -> TaskSpec:
+    """Return the spec with the data set's input columns and label column, if known."""
     columns = () if index is None else index.columns
     # Columns are found by their names, so these are of use only if all exist and differ. The task's own `columns` win.
-    if columns and all(columns) and len(set(columns)) == len(columns):
+    if spec.input_spec.columns is None and columns and all(columns) and len(set(columns)) == len(columns):
         # Each column is declared as a plain number, which gives one input.
-        preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
-    if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:
-        preprocessing[LABEL_COLUMN] = index.source["label_column"]
-    return preprocessing
+        spec = spec.with_input(columns=Columns(*map(Number, columns)).to_json())
+    if index is not None and spec.input_spec.columns is not None and "label_column" in index.source:
+        spec = spec.with_input(label_column=index.source["label_column"])
+    return spec
 
 
-def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
-    """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays, or {}.
+def mark_arrays(spec: TaskSpec, index: DataIndex | None) -> TaskSpec:
+    """Return the spec with `from_arrays` if image-shaped examples were imported as arrays.
 
     Without it, their shape would make the version take image files.
     """
     # "pictures" is the stored name for imported images. With `AT_SITES`, the operator has no data that could show their
     # form.
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
-    # The entry is made only if it changes the kind that is guessed.
-    marked = spec.model_copy(update={"preprocessing": spec.preprocessing | {FROM_ARRAYS: True}})
-    return {FROM_ARRAYS: True} if are_arrays and find_kind(marked) is not find_kind(spec) else {}
+    # The mark is set only if it changes the kind that is guessed.
+    marked = spec.with_input(from_arrays=True)
+    return marked if are_arrays and find_kind(marked) is not find_kind(spec) else spec
 
 
 def complete_spec(spec: TaskSpec, index: DataIndex) -> TaskSpec:
     """Return a training job's `task.json` with what only the import knows about the data."""
-    return spec.model_copy(
-        update={"preprocessing": add_column_names(spec, index) | make_from_arrays_entry(spec, index)}
-    )
+    return add_column_names(mark_arrays(spec, index), index)
 
 
 def name_reference_columns(reference: Reference, spec: TaskSpec) -> Reference:
@@ -60,11 +54,9 @@ def name_reference_columns(reference: Reference, spec: TaskSpec) -> Reference:
 
     The job counted its test examples before `complete_spec` added these names.
     """
-    if TABLE_COLUMNS not in spec.preprocessing:
+    if spec.input_spec.columns is None:
         return reference
-    columns = {
-        name_input(index): name for index, name in enumerate(Columns.of_json(spec.preprocessing[TABLE_COLUMNS]).names)
-    }
+    columns = {name_input(index): name for index, name in enumerate(Columns.of_json(spec.input_spec.columns).names)}
     histograms = [*reference.counts.histograms]
     for index, histogram in enumerate(histograms):
         if histogram.subject == "input" and histogram.name in columns:

@@ -16,7 +16,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.federated.fleet.histograms import hide_small_groups
 from edgetrain.federated.small_groups import find_usual_range
@@ -72,7 +72,7 @@ def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Refere
     """Return the reference of examples and their answers; None if they are too few."""
     if len(x) < limits.MIN_COUNTED_ANSWERS:
         return None
-    table = spec.preprocessing.get(TABLE_COLUMNS)
+    table = spec.input_spec.columns
     meter = InputMeter(describe_interface(spec), None if table is None else Columns.of_json(table))
     quantities = meter.quantities
     # `values` is [examples, quantities].

@@ -21,7 +21,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import move_thresholds
-from edgetrain.contracts import SAMPLE_WEIGHT, TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import ProgramInvalid
 from edgetrain.models.detection.centres import LOGITS
@@ -103,7 +103,7 @@ def measure(
     answers = None
     # Many rows of a table are faster in batches. These do not watch the clock, so they are used only without a
     # deadline. `run` returns None if batches fail, or answer differently from single rows.
-    if TABLE_COLUMNS in spec.preprocessing and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
+    if spec.input_spec.columns is not None and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
         loaded = FrozenModel(model, in_place=spec.is_standalone)
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import SAMPLE_WEIGHT, TABLE_COLUMNS, ClientSettings, TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.models.runtime.engines import Engine
 from edgetrain.models.runtime.private_steps import CLIP_NORMS
 from edgetrain.models.runtime.steps import Part
@@ -54,7 +54,7 @@ def has_surprising_labels(spec: TaskSpec, settings: ClientSettings) -> bool:
 def _find_surprising_labels(spec: TaskSpec, settings: ClientSettings, answers: Float32) -> Array:
     """Return the labels with which these answers would have about the longest gradients."""
     if spec.kind == "regression":
-        has_columns = TABLE_COLUMNS in spec.preprocessing and not spec.text_inputs
+        has_columns = spec.input_spec.columns is not None and not spec.text_inputs
         return answers + (MAX_TABLE_ERROR if has_columns else MAX_ERROR) * (_find_label_deviation(spec, settings) or 0)
     if spec.kind == "multilabel" or answers.shape[-1] == 1:  # each logit decides between 0 and 1
         return answers < 0

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import X_RANGE, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.models.warm_start.layers import CannotCarry, make_scaling
 
 #: Computes the features of examples with a model's frozen layers.
@@ -50,7 +50,7 @@ def compare_features(spec: TaskSpec, old: Front, new: Front) -> Array:
     # Probe within the inputs that the task accepts: by default pixels for an image, and otherwise 0 to 1. The probes
     # [PROBES, inputs] are random with growing amplitudes, and the first has only the two extremes.
     # The clipping keeps the probes moderate if the task allows a huge range.
-    low, high = np.clip(spec.preprocessing.get(X_RANGE, (0, 255 if len(spec.x.shape) == 3 else 1)), -1e5, 1e5)
+    low, high = np.clip(spec.input_spec.range or (0, 255 if len(spec.x.shape) == 3 else 1), -1e5, 1e5)
     shares = np.random.default_rng(0).random((PROBES, spec.x.size)) * np.linspace(0.25, 1, PROBES)[:, None]
     x = low + (high - low) * shares
     x[0] = np.where(shares[0] > shares[0].mean(), high, low)

@@ -28,7 +28,7 @@ from edgetrain.sdk.data.task_data import make_current, store_split
 from edgetrain.sdk.data.trained_tests import describe_trained_tests
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
-from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
+from edgetrain.sdk.tasks.programs import complete_build, current_program, store_build, use_program
 from edgetrain.server.state.current_task import file_of, find_index, read_index, read_program
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.workload import count_measurable
@@ -125,7 +125,7 @@ def import_task(
         progress(" ".join(changes))
         built = load_or_build(task, built.model, progress=progress)
     # Add the names by which clients read tables. They may come from the data, so this has to follow their import.
-    built = with_names(federation.models, task, built, index)
+    built = complete_build(federation.models, task, built, index)
     program, uploaded = store_build(federation, task, built, progress)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
     # The program in use is recorded as the previous one, so that the old data keep their program until the next line

@@ -126,6 +126,7 @@ class DataMethods:
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task, list_import_notes
         from edgetrain.sdk.tasks.growth_advice import TaskData
+        from edgetrain.sdk.tasks.programs import migrate_task_file
         from edgetrain.server.state.current_task import find_current_spec
         from edgetrain.storage.base import read_record
 
@@ -141,6 +142,8 @@ class DataMethods:
         # This returns the columns of a task's last import, by the task's name. A new import of tables keeps their
         # order.
         parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
+        if isinstance(task, str | Path):
+            migrate_task_file(session.federation.models, format_task_argument(task), reporter.note)
         given = gather_arguments(**parameters, **options)
         # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
@@ -211,13 +214,16 @@ class DataMethods:
             classes: The classes of a detector that has no imported data, for devices or sites. Later builds keep them.
             max_objects: The most objects in one image of such a detector. Default: 64.
             fresh: Execute a task's file and build its model, even if nothing that they depended on has changed.
+                The build then replaces a stored program that Edgetrain would write differently now.
         """
         from edgetrain.sdk.tasks.building import build_task, forget_task
+        from edgetrain.sdk.tasks.programs import migrate_task_file
 
         if fresh:
             forget_task(format_task_argument(task))
         session = self._session
         place = None if folder is None else from_home(folder)
+        migrate_task_file(session.federation.models, format_task_argument(task), session.reporter.note)
         chosen = session.find_task(format_task_argument(task))
         return build_task(
             session.federation,
@@ -228,6 +234,7 @@ class DataMethods:
             note=session.reporter.note,
             classes=classes,
             max_objects=max_objects,
+            fresh=fresh,
         )
 
     def hold_out(self, task: str | Path, share: float = 0.2, *, seed: int = 0) -> "HoldOutDocument":

@@ -20,8 +20,8 @@ import onnx
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
-from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
-from edgetrain.contracts.predictions import FROM_ARRAYS, ImageFit, ImageInput, OnnxSpec
+from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.contracts.predictions import ImageFit, ImageInput, OnnxSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.inference.interfaces import describe_interface
@@ -58,9 +58,9 @@ def make_served_files(
         body = graph.SerializeToString()
     except Exception as error:  # of protobuf, or of the external data
         raise ProgramInvalid(f"{keys.ONNX_FILE} cannot be read ({error}): expected an ONNX model below 2 GB") from error
-    # A model for images takes pixels from 0 to 255. `X_RANGE` declares that, and so also bounds the self-test's input.
+    # A model for images takes pixels from 0 to 255. Its range declares that, and so also bounds the self-test's input.
     if image is not None or spec.kind == "detection":
-        spec = spec.model_copy(update={"preprocessing": {**spec.preprocessing, X_RANGE: PIXELS}})
+        spec = spec.with_input(range=PIXELS)
     model: OnnxModel
     if spec.kind == "detection":
         min_score = MIN_SCORE if min_score is None else min_score
@@ -69,7 +69,7 @@ def make_served_files(
     else:
         model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape, image=image)
         output = _choose_output(model, spec)
-    if (self_test := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
+    if (self_test := find_finite_answer(model, output, spec.input_spec.range)) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
     # `self_test` is a pair: some numbers, which `np.resize` repeats to fill an example, and the flattened answer. That
     # input is answered a second time, because a graph in training mode may then give another answer.
@@ -211,7 +211,7 @@ def _last_operator(model: onnx.ModelProto, output: str) -> str:
 def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ...]) -> TaskSpec:
     """Return the description of a task that reads its own data, with what only its graph says.
 
-    `example` and `answer` are the shapes of the graph's input and output. `FROM_ARRAYS` says that an input with the
+    `example` and `answer` are the shapes of the graph's input and output. `from_arrays` says that an input with the
     shape of an image need not be pixels; only an `x_range` shows that it is.
     """
     # A classifier with a single output has two classes.
@@ -221,7 +221,7 @@ def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ..
             "x": TensorSpec(name="x", shape=example),
             "y": (TensorSpec(name="y", shape=answer[:-1]),),
             "labels": spec.labels if len(spec.labels) == count else tuple(map(str, range(count))),
-            "preprocessing": {**spec.preprocessing, FROM_ARRAYS: True},
+            "input_spec": spec.input_spec.changed(from_arrays=True),
         }
     )
 

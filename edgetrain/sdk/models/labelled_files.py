@@ -17,7 +17,7 @@ from edgetrain.common.options import flag
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import MEASURING
 from edgetrain.common.text.paths import from_home
-from edgetrain.contracts import LABEL_COLUMN, SOURCES, TaskSpec
+from edgetrain.contracts import SOURCES, TaskSpec
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.holdout.neighbours import are_clients_sources
@@ -180,12 +180,10 @@ def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) ->
     labels = first.labels
     for other in others if own.kind in ("classification", "detection") else ():
         labels += match_names(labels, other.labels).added
-    column = {key: value for key, value in first.preprocessing.items() if key == LABEL_COLUMN}
+    own = own.with_input(label_column=first.input_spec.label_column or own.input_spec.label_column)
     # `own_metrics` are functions of a task. If either version has some, the measured one keeps its list of metrics.
     metrics = own.metrics if own.own_metrics or first.own_metrics else first.metrics
-    return own.model_copy(
-        update={"labels": labels, "y": first.y, "metrics": metrics, "preprocessing": own.preprocessing | column}
-    )
+    return own.model_copy(update={"labels": labels, "y": first.y, "metrics": metrics})
 
 
 def _drop_absent_classes(spec: TaskSpec, y: Array, fixed: int) -> tuple[TaskSpec, Array]:

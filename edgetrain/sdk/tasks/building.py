@@ -37,6 +37,7 @@ def build_task(
     note: Callable[[str], None],
     classes: str | Sequence[str] | None = None,
     max_objects: int | None = None,
+    fresh: bool = False,
 ) -> BuildDocument:
     """Build a task's training program, write its files into a folder, and upload it.
 
@@ -50,6 +51,7 @@ def build_task(
         note: Gets the progress.
         classes: The classes of a detector that has no imported data.
         max_objects: The most objects in one image of such a detector.
+        fresh: Whether the build replaces a stored program of the same model.
 
     Returns:
         A description of the build, with the bucket to which it was uploaded, or the reason why it was not.
@@ -85,7 +87,7 @@ def build_task(
         try:
             # The returned build also has the names of the data's columns. `TaskChanged` means that it does not fit the
             # data; its files are then still written.
-            built = upload_build(federation, task, built, typed, note)
+            built = upload_build(federation, task, built, typed, note, may_keep=not fresh)
         except TaskChanged as error:
             not_uploaded = str(error)
         else:

@@ -18,8 +18,7 @@ from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvali
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import model_in_use
-from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
-from edgetrain.sdk.tasks.stored_sources import is_built_from
+from edgetrain.sdk.tasks.programs import complete_build, current_program, has_sources, store_build, use_program
 from edgetrain.server.state.current_task import file_of, find_index, find_job_archive, read_index, read_program
 from edgetrain.server.validation.data_and_program import check_belong, import_command
 from edgetrain.storage.base import ObjectStore, read_record
@@ -35,8 +34,7 @@ def update_program(
     """Rebuild the task's program if its model has changed, so that a new run trains the current version.
 
     Without TensorFlow, the program stays in use unless the file has changed, and the user gets a warning.
-    `for_job` is set if a central training follows. That needs an archive of the task's sources, which programs of
-    earlier releases lack.
+    `for_job` is set if a central training follows. That needs an archive of the task's sources.
 
     Raises:
         DataNotFound: the task has no imported data.
@@ -61,7 +59,7 @@ def update_program(
         # training finds their archive.
         if (
             program is None
-            or not is_built_from(federation.models, program, task_sha256(task), file_of_task(task))
+            or not has_sources(federation.models, program, task_sha256(task), file_of_task(task))
             or (for_job and not find_job_archive(federation.models, program))
         ):
             raise
@@ -70,7 +68,7 @@ def update_program(
         )
         return
     # This adds the column names by which clients read their tables. They are part of the program's id.
-    built = with_names(federation.models, task, built, index)
+    built = complete_build(federation.models, task, built, index)
     fresh, _ = store_build(federation, task, built, progress)
     # `in_use` is recorded as the previous program, which data that do not fit the new one keep using.
     use_program(federation.models, fresh, in_use=program)
@@ -79,14 +77,14 @@ def update_program(
 
 
 def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
-    """Return True if a task's current program was built from an earlier version of this file."""
+    """Return True if a task's current program was built from other contents of this file."""
     program = current_program(models, task)
     if program is None:
         return False
     trainer = read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).trainer
     # A trainer's program records the checksum of its code. For other tasks, the checksum of the sources is compared.
     if trainer is None:
-        return not is_built_from(models, program, digest_of(read_sources(file)), file)
+        return not has_sources(models, program, digest_of(read_sources(file)), file)
     try:
         return Code.of_file(file).sha256 != trainer.code
     except TaskInvalid:  # the file was valid when the program was built, so it has changed
@@ -94,15 +92,23 @@ def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
 
 
 def upload_build(
-    federation: Federation, task: Task, built: BuiltProgram, name: str, note: Callable[[str], None]
+    federation: Federation,
+    task: Task,
+    built: BuiltProgram,
+    name: str,
+    note: Callable[[str], None],
+    *,
+    may_keep: bool = True,
 ) -> BuiltProgram:
     """Make a build the task's current program, which new runs use. Return it with the names of the data's columns.
+
+    `may_keep` is that of `complete_build`.
 
     Raises:
         TaskChanged: the build does not match the task's current data; nothing is uploaded.
     """
     index = find_index(federation.data, task.name)
-    built = with_names(federation.models, task, built, index)
+    built = complete_build(federation.models, task, built, index, may_keep=may_keep)
     if index is not None:
         check_belong(index, built.spec, name, name)
     program, _ = store_build(federation, task, built, note)
@@ -166,7 +172,7 @@ def _find_program(federation: Federation, index: DataIndex) -> tuple[ProgramPoin
 
 
 def _with_encoding(index: DataIndex, program: tuple[ProgramPointer, TaskSpec] | None) -> DataIndex:
-    """Return the index with an `encoding`, which earlier releases did not store.
+    """Return the index with an `encoding`, if it has none.
 
     It is taken from the program that belongs to the data. Its `version` is that of the first readers of data.
     """

@@ -3,30 +3,38 @@
 A *program*, or *build*, is the set of files that clients train with, built from a task. Its files are stored once under
 its id. A *pointer* names the task's current program, and is written last, so that runs never see half a program.
 
-An import of data (`sdk/data/importing.py`) and the build of a task (`changes.py`) call `with_names`, `store_build` and
-`use_program`, in this order. `upload_program` stores bare files without a task, for the doctor's trial round and the
-benchmarks. `models` is always ModelsBucket, and an `index` describes the task's imported data.
+An import of data (`sdk/data/importing.py`) and the build of a task (`changes.py`) call `complete_build`, `store_build`
+and `use_program`, in this order. `upload_program` stores bare files without a task, for the doctor's trial round and
+the benchmarks. `models` is always ModelsBucket, and an `index` describes the task's imported data.
 """
 
 import hashlib
 from collections.abc import Callable, Mapping
+from dataclasses import replace
+from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.archives import read_members
-from edgetrain.contracts import DataIndex, FileEntry, PrivacyBudget, ProgramPointer, TaskOrigin
+from edgetrain.contracts import DataIndex, FileEntry, PrivacyBudget, ProgramPointer, TaskOrigin, TaskSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.budgets import charge_program
+from edgetrain.migrations.task_files.defaults import digest_unedited, migrate_stored_task, plan_edits
+from edgetrain.migrations.task_files.programs import has_same_model, may_be_kept
+from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.tasks.stored_sources import is_built_from
 from edgetrain.server.state.budget_copies import change_budget, require_confirmed
+from edgetrain.server.state.current_task import file_of, find_current_spec
 from edgetrain.server.state.privacy_budgets import charged_devices, running_runs
 from edgetrain.server.state.trainer_files import store_files
-from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.base import ObjectStore, find_record, read_record
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import OURS
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost
 from edgetrain.tasks.files.job_archive import job_archive, select_sources
 from edgetrain.tasks.files.loading import file_of_task
+from edgetrain.tasks.registry import find_task_file, read_task_name
 
 JSON = "application/json"
 
@@ -62,20 +70,54 @@ def store_program(
     return ProgramPointer(task=task, program_id=program_id, files=entries, task_sha256=task_sha256), any(created)
 
 
-def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: DataIndex | None) -> BuiltProgram:
+def complete_build(
+    models: ObjectStore, task: Task, built: BuiltProgram, index: DataIndex | None, *, may_keep: bool = True
+) -> BuiltProgram:
     """Return a build whose `task.json` has the names of the columns, which clients need to read tables.
 
-    The names are those of the imported data, or else those that the task gives for its inputs and its label. Adding
-    them changes the program's hash, which sites have approved. So if an earlier release has built the current program
-    without the task's names, they are left out until the task's sources change.
+    The names are those of the imported data, or else those that the task gives for its inputs and its label.
+    With `may_keep`, the result has the current program's files if the build differs only in how Edgetrain writes them.
+    Sites have approved those files.
     """
-    built = built.for_data(index)
-    current = current_program(models, task.name)
-    named = built.for_task(task, index)
-    # `for_task` returns the same object if it has no names to add. Otherwise its result has another id.
-    if named is built or current is None or current.program_id != built.program_id:
-        return named
-    return built if is_built_from(models, current, task_sha256(task), file_of_task(task)) else named
+    built = built.for_data(index).for_task(task, index)
+    current = current_program(models, task.name) if may_keep else None
+    if current is None or current.program_id == built.program_id:
+        return built
+    spec = read_record(models, file_of(current, keys.SPEC_FILE).key, TaskSpec)
+    if not may_be_kept(spec, built.spec):
+        return built
+    files = {entry.name: models.get(entry.key) for entry in current.files}
+    # The sources of Edgetrain's own tasks change with Edgetrain.
+    is_same = type(task).__module__.startswith(OURS) or has_sources(
+        models, current, task_sha256(task), file_of_task(task)
+    )
+    if not has_same_model(files, built.files, (spec, built.spec), has_same_sources=is_same):
+        return built
+    return replace(built, program_id=current.program_id, spec=spec, files=files, key=None)
+
+
+def has_sources(models: ObjectStore, program: ProgramPointer, sha256: str | None, file: Path | None) -> bool:
+    """Return whether a program was built from the sources with this checksum, apart from a migration's edits."""
+    if is_built_from(models, program, sha256, file):
+        return True
+    spec = read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec)
+    return file is not None and digest_unedited(file, spec) == program.task_sha256
+
+
+def migrate_task_file(models: ObjectStore, typed: str, note: Callable[[str], None]) -> None:
+    """Let a task's file keep the settings of its stored program. Call this before the task is loaded.
+
+    `typed` is the task's name or file, as the user gave it.
+    """
+    file = find_task_file(typed)
+    if file is None or not file.is_file() or not plan_edits(file):
+        return
+    if (spec := find_current_spec(models, read_task_name(str(file)))) is None:
+        return
+    # A trainer's code is its program, so an edit would need a new approval.
+    may_write = spec.trainer is None or Code.of_file(file).sha256 != spec.trainer.code
+    if (said := migrate_stored_task(file, spec, may_write=may_write)) is not None:
+        note(said)
 
 
 def store_build(
@@ -134,7 +176,7 @@ def use_program(models: ObjectStore, program: ProgramPointer, in_use: ProgramPoi
         return
     previous = None
     if in_use is not None and in_use.program_id != program.program_id:
-        # Only one earlier program is kept, and not a chain of them.
+        # Only one previous program is kept, and not a chain of them.
         previous = in_use.model_copy(update={"previous": None})
     body = program.model_copy(update={"previous": previous}).model_dump_json().encode()
     models.put(keys.program_pointer(program.task), body, content_type=JSON)

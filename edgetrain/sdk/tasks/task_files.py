@@ -38,7 +38,9 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     """
     from edgetrain import keys
     from edgetrain.sdk.tasks.changes import update_program
+    from edgetrain.sdk.tasks.programs import migrate_task_file
     from edgetrain.server.state.current_task import has_trainer
+    from edgetrain.tasks.files.loading import is_file
     from edgetrain.tasks.registry import find_external_task
 
     typed = wanted.task
@@ -49,6 +51,8 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
         session.check_task(typed)
         return
+    if is_file(typed):
+        migrate_task_file(federation.models, typed, note)
     # None unless the task is given as a file or comes from an installed package. Only those are built again.
     task = find_external_task(typed, note)
     # Devices, sites and trainers bring their own data, so the task may never have had an import.
@@ -89,13 +93,16 @@ def build_without_import(
     """
     from edgetrain.sdk.data.importing import model_in_use
     from edgetrain.sdk.tasks.changes import task_in_use, update_program, upload_build
-    from edgetrain.sdk.tasks.programs import current_program
+    from edgetrain.sdk.tasks.programs import current_program, migrate_task_file
     from edgetrain.server.state.current_task import find_index
     from edgetrain.tasks.compiler.building import load_or_build
+    from edgetrain.tasks.files.loading import is_file
     from edgetrain.tasks.registry import find_external_task, find_file_in_current_folder, get_task_lazily, task_names
 
     federation = session.federation
     note = session.reporter.note
+    if task is None and is_file(typed):
+        migrate_task_file(federation.models, typed, note)
     # A built-in task, or a file in the current folder that is given by its name, is built only if it has no program.
     task = task or find_external_task(typed, note)
     if (
@@ -133,10 +140,14 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
     """
     from edgetrain.contracts.trainers import without_central
     from edgetrain.sdk.tasks.changes import update_program
+    from edgetrain.sdk.tasks.programs import migrate_task_file
     from edgetrain.server.state.current_task import find_job_archive, has_trainer, read_index, read_program
     from edgetrain.server.validation.learners import refuse_central_training
+    from edgetrain.tasks.files.loading import is_file
     from edgetrain.tasks.registry import find_external_task, task_names
 
+    if is_file(typed):
+        migrate_task_file(connect().models, typed, note)
     task = find_external_task(typed, note)
     if task is not None and task.is_trainer:
         raise UsageError(without_central(task.name))

@@ -121,6 +121,8 @@ def _complete_files(
     """
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
     complete = set_thresholds(complete_spec(spec, index), kept)
+    # The devices that run the task's other versions can read that format.
+    complete = complete.model_copy(update={"format": training.spec_format or spec.format})
     if complete == spec:
         return {}
     files = {keys.SPEC_FILE: (complete.model_dump_json(indent=2) + "\n").encode()}

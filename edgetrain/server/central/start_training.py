@@ -120,6 +120,7 @@ def start_training(
         input=run_input,
         defaults=program.defaults,
         archive_key=program.archive_key,
+        spec_format=None if program.spec is None else program.spec.format,
         model=program.model,
         # `find_live_version` would also look for the pretrained detector, which this function has no right to do.
         # ScoreModel needs the number if the version was only rolled out, because it may not read roll-outs.

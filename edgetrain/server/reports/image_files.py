@@ -14,7 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TABLE_COLUMNS, DataIndex, ScoredModel, TaskSpec
+from edgetrain.contracts import DataIndex, ScoredModel, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.results import RunQuality
 from edgetrain.federated.headers import SAFETENSORS_NAME, read_header
@@ -76,12 +76,13 @@ def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
 def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> ShownInput:
     """Return an example as a PNG, or as texts by the names of its columns."""
     preprocessing = {} if spec is None else spec.preprocessing
+    table = None if spec is None else spec.input_spec.columns
     flat = example.ravel()
     # The first form that fits is used: an image, the task's declared columns, the import's named columns of numbers, a
     # text of character codes, or bare numbers. A task with `ink` takes drawings, which may lack a channel axis.
     if (pixels := _find_pixels(example, is_drawing="ink" in preprocessing)) is not None:
         return png(_reduced(pixels))
-    if TABLE_COLUMNS in preprocessing and (columns := Columns.of_json(preprocessing[TABLE_COLUMNS])).width == len(flat):
+    if table is not None and (columns := Columns.of_json(table)).width == len(flat):
         return decode_row(columns, flat)
     # The import's names are used only if every number has a name of its own that is not empty.
     if spec is not None and len({*index.columns} - {""}) == len(flat):

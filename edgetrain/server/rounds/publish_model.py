@@ -20,7 +20,6 @@ from typing import Any
 from edgetrain import keys, limits
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
-    TABLE_COLUMNS,
     DetectorSpec,
     EvaluatedRound,
     FileEntry,
@@ -110,7 +109,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     )
     if (choice := read_round_choice(stores.runs, run, row)) is not None:
         lineage |= choice.to_lineage()
-    if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
+    if run.trains_at_owners and spec.input_spec.columns is not None:
         # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
     version = stores.state_table.claim_version(run.task, owner)

@@ -18,7 +18,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from edgetrain.contracts import AT_SITES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
+from edgetrain.contracts import AT_SITES, DataIndex, TaskSpec, TensorSpec
 from edgetrain.contracts.columns import without_notations
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.errors import TaskChanged
@@ -103,7 +103,7 @@ def columns_sha256(trained: TaskLike) -> str | None:
 
     It leaves out how cells are written and which columns are ignored, so a change of those needs no new import.
     """
-    columns = without_notations(trained.preprocessing.get(TABLE_COLUMNS))
+    columns = without_notations(trained.input_spec.columns)
     return None if not columns else hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
 
 

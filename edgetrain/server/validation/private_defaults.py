@@ -8,7 +8,7 @@ A task with the learner `Linear` is normally solved from exact sums, which no ep
 trained in steps instead, like any network.
 
 `spec` is a task's `task.json`. Its `client` has the usual training settings. It `is_solved` with the learner `Linear`,
-and `is_standalone` with boosted trees. A task for tables has `TABLE_COLUMNS` in its `preprocessing`. A run's
+and `is_standalone` with boosted trees. A task for tables has `columns` in its `input_spec`. A run's
 `example_privacy` is the field of its input that asks for DP-SGD.
 """
 
@@ -18,7 +18,6 @@ from typing import Final
 from edgetrain.contracts import ClientSettings, DpSgd, LabelScale, RunDefaults, RunInput, TaskSpec
 from edgetrain.contracts.learners import RescaledLinear
 from edgetrain.contracts.scaling import Scaling
-from edgetrain.contracts.tasks import TABLE_COLUMNS
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.example_settings import find_task_obstacle
 from edgetrain.inputs.declarations import is_forecast
@@ -38,7 +37,7 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
         return of_task
     if spec.text_inputs:
         return DpSgd.for_many_inputs()
-    if TABLE_COLUMNS in spec.preprocessing:
+    if spec.input_spec.columns is not None:
         return DpSgd.for_columns(0 if spec.kind == "regression" else len(spec.labels), is_linear=True)
     # Without a table, the layer gets the features of a frozen network. `has_numbers` means that its labels are numbers.
     return DpSgd.for_features(has_numbers=spec.kind == "regression")
@@ -67,7 +66,7 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
             "and end its model with Rescaling(label_scale.deviation, label_scale.mean)"
         )
     # `features` is None if no frozen layer, such as a `Normalization`, comes before the trained one.
-    if TABLE_COLUMNS in spec.preprocessing and spec.features is None:
+    if spec.input_spec.columns is not None and spec.features is None:
         raise InvalidRunInput(
             f"{start}, because its layer gets the columns in their own units: give each Number a rough, public mean "
             "and deviation, and begin its model with Normalization(mean=columns.means, variance=columns.variances)"

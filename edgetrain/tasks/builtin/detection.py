@@ -1,8 +1,8 @@
-"""Detect objects in pictures by their centres (`edgetrain.tasks.compiler.lowering.centres` has the papers and the loss).
+"""Detect objects in pictures by their centres. `edgetrain.tasks.compiler.lowering.centres` has papers and the loss.
 
-The data define the classes, and how many objects a picture may have. The small network learns from scratch, and needs thousands of
-pictures; `edgetrain.tasks.builtin.photographs` has a pretrained one. It has no batch normalisation: a client has too few pictures for
-statistics, and averaging the statistics of different cameras gives no useful ones.
+The data define the classes, and how many objects a picture may have. The small network learns from scratch, and needs
+thousands of pictures; `edgetrain.tasks.builtin.photographs` has a pretrained one. It has no batch normalisation: a
+client has too few pictures for statistics, and averaging the statistics of different cameras gives no useful ones.
 """
 
 from collections.abc import Callable, Mapping
@@ -48,7 +48,7 @@ class Detection(Task):
         schedule=Schedule(name="cosine", final=0.1),
         clip_norm=50.0,
     )
-    preprocessing: ClassVar[Mapping[str, Any]] = {"resize": "edgetrain.detection.pictures.resize", "scale": 1.0}
+    preprocessing: ClassVar[Mapping[str, Any]] = {"resize": "edgetrain.inputs.images.decoding.resize", "scale": 1.0}
     _data_define_y: ClassVar[bool] = False
 
     def lacks_labels(self) -> bool:
@@ -60,7 +60,7 @@ class Detection(Task):
         return self._derived(labels=labels)
 
     def with_objects(self, most: int) -> Self:
-        """Return the same task with room for `most` objects, up to the limit; unchanged if its class defines `y` itself."""
+        """Return the task with room for `most` objects, up to the limit; unchanged if its class defines `y`."""
         if not self._data_define_y and self.y is not Detection.y:
             return self
         room = min(limits.PICTURE_OBJECTS, max(MOST_OBJECTS, 1 << (most - 1).bit_length()))
@@ -86,7 +86,8 @@ class Detection(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            f"task {self.name} has no data of its own: give pictures with `--coco`, `--voc` or `--yolo`, a public set with "
+            f"task {self.name} has no data of its own: give pictures with `--coco`, `--voc` or `--yolo`, "
+            "a public set with "
             "`--dataset bccd`, or generate some with `--generate N`"
         )
 
@@ -98,7 +99,7 @@ class Detection(Task):
             return layers.Conv2D(filters, size, name=name, **chosen)
 
         def residual(x: Any, filters: int, name: str) -> Any:
-            """Add a residual block that is zero initially, so that a deep network learns from the first step without normalisation."""
+            """Add a residual block that starts at zero, so that a deep network learns at once without normalisation."""
             added = conv(filters, 3, f"{name}_1")(x)
             added = conv(filters, 3, f"{name}_2", activation=None, kernel_initializer="zeros")(added)
             return layers.ReLU(name=f"{name}_relu")(layers.Add(name=name)([x, added]))

@@ -24,7 +24,7 @@ class _AllModels(Detection):
         return {**own, **{name: self._builder(name) for name in _CLASSES if name not in own}}
 
     def model_for(self, *, is_generated: bool) -> str:
-        """Return the small network for generated scenes, whose digits must not be mirrored, and otherwise the pretrained one.
+        """Return the small network for generated scenes, whose digits must not be mirrored, or the pretrained one.
 
         Pictures with boxes may choose the large one in its place (`edgetrain.models.detection.model_choice`).
         """

@@ -80,7 +80,7 @@ class Digits(Task):
 
 
 def _images_and_labels() -> tuple[npt.NDArray[Any], npt.NDArray[Any]]:
-    """Read scikit-learn's table directly if it is in its usual place: importing scikit-learn takes longer than storing the data."""
+    """Read scikit-learn's table from its usual place if possible, because importing scikit-learn is slow."""
     package = find_spec("sklearn")
     if package and package.origin and (file := Path(package.origin).parent / TABLE).is_file():
         table = np.loadtxt(file, delimiter=",")

@@ -1,4 +1,7 @@
-"""Detect objects with a small head on two frozen networks: DINOv2-small knows what they are, and MobileNetV2 where they end (ADR 91)."""
+"""Detect objects with a small head on two frozen networks (ADR 91).
+
+DINOv2-small knows what they are, and MobileNetV2 where they end.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -19,7 +22,8 @@ SIDE: Final = 448
 BLOCKS: Final = (6, 9, 12)
 #: Channels of the head on the patches and on the coarser map, and on the finer one.
 WIDTH, FINE_WIDTH = 64, 48
-#: The shares of the two maps' features that a step leaves out: with few views of an image, the head would learn them by heart.
+#: The shares of the two maps' features that a step leaves out: with few views of an image, the head would learn them by
+#: heart.
 DROPOUT, FINE_DROPOUT = 0.5, 0.15
 #: The variance of a new convolution's outputs, relative to its input's.
 VARIANCE: Final = 0.5
@@ -63,7 +67,7 @@ class Dinov2Detection(Detection):
 
 
 def add_head(patches: Any, fine: Any, classes: int) -> Any:
-    """Return a detector's output from the features of the patches, and from a map with twice as many rows and columns."""
+    """Return a detector's output from the patches' features, and from a map with twice as many rows and columns."""
     from keras import layers
 
     def transform(x: Any, filters: int, size: int, name: str, **settings: Any) -> Any:

@@ -1,7 +1,7 @@
 """FEMNIST: handwritten digits and letters, one client per writer, as defined by LEAF.
 
-S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018), on G. Cohen et al.: "EMNIST: an extension of MNIST to handwritten
-letters" (2017), on NIST Special Database 19.
+S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018), on G. Cohen et al.: "EMNIST: an extension of MNIST
+to handwritten letters" (2017), on NIST Special Database 19.
 """
 
 import string
@@ -44,14 +44,16 @@ class Femnist(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            "task femnist has no data of its own: import LEAF's with `--leaf DIR`, or generate writers with `--generate-writers N`"
+            "task femnist has no data of its own: import LEAF's with `--leaf DIR`, "
+            "or generate writers with `--generate-writers N`"
         )
 
     def _network(self, name: str, filters: tuple[int, int], width: int) -> "keras.Model":
         """Build the network. It inverts its input, so that ink is 1.0 and paper 0.0.
 
-        With LEAF's encoding all units are driven by the white background, and the zero padding around the picture looks like ink, so that
-        the network learned next to nothing in the first rounds. Weights before a relu are initialised as in K. He, X. Zhang, S. Ren, J.
+        With LEAF's encoding all units are driven by the white background, and the zero padding around the picture looks
+        like ink, so that the network learned next to nothing in the first rounds. Weights before a relu are initialised
+        as in K. He, X. Zhang, S. Ren, J.
         Sun, "Delving Deep into Rectifiers" (ICCV 2015).
         """
         from keras import Sequential, layers

@@ -1,4 +1,4 @@
-"""Detect objects in varied scenes: larger pictures, a wider head, and a pretrained backbone whose last blocks learn too."""
+"""Detect objects in varied scenes: larger pictures, a wider head, and a pretrained backbone that partly learns."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -18,12 +18,13 @@ SIDE: Final = 512
 WIDTHS: Final = {32: 96, 16: 64, 8: 32}
 #: Residual convolutions on each map.
 DEPTH: Final = 2
-#: The head's weights are stored this many times smaller than they act. Adam moves all weights alike, so with one learning rate the head
-#: learns this much faster than the pretrained layers, centrally and at every client.
+#: The head's weights are stored this many times smaller than they act. Adam moves all weights alike, so with one
+#: learning rate the head learns this much faster than the pretrained layers, centrally and at every client.
 GAIN: Final = 8.0
 #: Factor on what a residual convolution adds.
 RESIDUAL_SCALE: Final = 0.5
-#: Slope of the activations below 0. With oneDNN, TensorFlow's graphs use 0.2 after a residual sum whatever the layer says.
+#: Slope of the activations below 0. With oneDNN, TensorFlow's graphs use 0.2 after a residual sum whatever the layer
+#: says.
 SLOPE: Final = 0.2
 #: Initial outputs of every cell: the logit of each class, and a box of a tenth of the picture.
 FIRST_LOGIT: Final = -5.0
@@ -31,12 +32,13 @@ FIRST_BOX: Final = (0.0, 0.0, -1.0, -1.0)
 
 
 class LargePhotographDetection(Detection):
-    """Pictures of any size, scaled to 512 x 512 pixels. Derive a task from this class to change its settings or its head."""
+    """Pictures of any size, scaled to 512 x 512 pixels. A subclass may change its settings or its head."""
 
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     loss: ClassVar[LossName] = "soft_regions"
     validation_share: ClassVar[float] = limits.VALIDATION_SHARE
-    #: A client sends the gradient of one batch, and the server makes Muon's step. Local steps of Adam would distort its directions.
+    #: A client sends the gradient of one batch, and the server makes Muon's step. Local steps of Adam would distort its
+    #: directions.
     client: ClassVar[ClientSettings] = ClientSettings(
         steps=1, batch_size=4, optimizer="sgd", learning_rate=0.004, clip_norm=50.0, mirror=True, views=True
     )
@@ -53,7 +55,7 @@ class LargePhotographDetection(Detection):
     )
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
-        """Return a MobileNetV2 whose last blocks learn, with a feature pyramid as its head. The map has a cell for 8 x 8 pixels."""
+        """Return a MobileNetV2 whose last blocks learn, with a feature pyramid. A cell of its map is 8 x 8 pixels."""
         return {LARGE: self._on_tuned_backbone}
 
     def _on_tuned_backbone(self) -> "keras.Model":
@@ -78,9 +80,10 @@ class LargePhotographDetection(Detection):
 def convolve(
     x: Any, filters: int, size: int, name: str, *, scale: float = 1.0, step: int = 1, variance: float | None = None
 ) -> Any:
-    """Apply a new convolution whose weights act `GAIN` times larger than they are stored, and multiply its output by `scale`.
+    """Apply a new convolution whose weights act `GAIN` times larger than they are stored, and scale its output.
 
-    `variance` is that of its first outputs before `scale`, relative to the input's. By default it is He's, or LeCun's for size 1.
+    `variance` is that of its first outputs before `scale`, relative to the input's. By default it is He's, or LeCun's
+    for size 1.
     """
     from keras import initializers, layers
 

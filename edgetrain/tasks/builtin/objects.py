@@ -1,9 +1,10 @@
 """Everyday objects: the initial detector, taken from an npm package.
 
-`@mediapipe/objectron` (Apache-2.0) has an SSD with a MobileNetV2 backbone and its label map inside one file of assets. npm downloads the
-package by name and version, and the bytes are checked here; this repository contains none of them.
+`@mediapipe/objectron` (Apache-2.0) has an SSD with a MobileNetV2 backbone and its label map inside one file of assets.
+npm downloads the package by name and version, and the bytes are checked here; this repository contains none of them.
 
-A. Kuznetsova et al.: "The Open Images Dataset V4" (IJCV 2020); M. Sandler et al.: "MobileNetV2" (CVPR 2018); Liu et al.: "SSD" (ECCV 2016).
+A. Kuznetsova et al.: "The Open Images Dataset V4" (IJCV 2020); M. Sandler et al.: "MobileNetV2" (CVPR 2018); Liu et
+al.: "SSD" (ECCV 2016).
 """
 
 import hashlib
@@ -42,7 +43,8 @@ LINEAGE: Final = {
     "trained_on": "Open Images V4",
 }
 
-NOTICE: Final = f"""model.tflite: an SSD-MobileNetV2 trained on Open Images V4 by the MediaPipe Authors, copied unchanged out of
+NOTICE: Final = f"""\
+model.tflite: an SSD-MobileNetV2 trained on Open Images V4 by the MediaPipe Authors, copied unchanged out of
 the file {ASSETS} of the npm package
 {PACKAGE} {VERSION}, which is licensed under the Apache License, Version 2.0, below.
 
@@ -69,7 +71,7 @@ GOLDEN: Final = GoldenTest(picture=keys.GOLDEN_FILE, detections=((7, 0.887, 0.00
 
 
 def golden_image() -> bytes:
-    """Return the JPEG with which a device tests the model before it runs it: Chelsea the cat, by Stéfan van der Walt (CC0)."""
+    """Return the JPEG with which a device tests the model: Chelsea the cat, by Stéfan van der Walt (CC0)."""
     return Path(__file__).with_name("objects.jpg").read_bytes()
 
 
@@ -117,7 +119,8 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
 
 
 def first_model_archive() -> bytes:
-    """Return `pretrained_files` as a `model.tar.gz`, which SageMaker unpacks below /opt/ml/model. The bytes are reproducible.
+    """Return `pretrained_files` as a `model.tar.gz`, with reproducible bytes, which SageMaker unpacks below
+    /opt/ml/model.
 
     Raises:
         PackageMissing: see `pretrained_files`.
@@ -135,6 +138,7 @@ def _assets(package: Path) -> bytes:
         ) from error
     if hashlib.sha256(body).hexdigest() != ASSETS_SHA256:
         raise PackageMissing(
-            f"{file} does not have the SHA-256 {ASSETS_SHA256} of {PACKAGE} {VERSION}: run `npm ci` in the folder with node_modules"
+            f"{file} does not have the SHA-256 {ASSETS_SHA256} of {PACKAGE} {VERSION}: "
+            "run `npm ci` in the folder with node_modules"
         )
     return body

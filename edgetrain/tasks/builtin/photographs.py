@@ -17,19 +17,22 @@ SIDE: Final = 320
 WIDTH: Final = 32
 DEPTH: Final = 2
 #: Slope of its activations below 0, so that a channel recovers from a step that was too large. It has few to spare.
-#: With oneDNN, TensorFlow's graphs use 0.2 after a residual sum whatever the layer says, so another value would spoil exported models.
+#: With oneDNN, TensorFlow's graphs use 0.2 after a residual sum whatever the layer says, so another value would spoil
+#: exported models.
 SLOPE: Final = 0.2
-#: Factor on what a residual convolution adds. Adam moves each of its 288 inputs' weights alike; unscaled, a federation diverges.
+#: Factor on what a residual convolution adds. Adam moves each of its 288 inputs' weights alike; unscaled, a federation
+#: diverges.
 RESIDUAL_SCALE: Final = 0.25
 
 
 class PhotographDetection(Detection):
-    """Pictures of any size, scaled to 320 x 320 pixels. Derive a task from this class to change its settings or its head."""
+    """Pictures of any size, scaled to 320 x 320 pixels. A subclass may change its settings or its head."""
 
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     loss: ClassVar[LossName] = "regions"
     validation_share: ClassVar[float] = limits.VALIDATION_SHARE
-    #: Many short rounds: a camera sees few kinds of scenes, and drifts towards them. Without the warm-up, momentum does harm.
+    #: Many short rounds: a camera sees few kinds of scenes, and drifts towards them. Without the warm-up, momentum does
+    #: harm.
     client: ClassVar[ClientSettings] = ClientSettings(
         epochs=1,
         batch_size=4,

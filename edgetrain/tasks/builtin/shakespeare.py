@@ -1,7 +1,7 @@
 """Shakespeare: predict the next character of a role's line, one client for each role, as defined by LEAF.
 
-S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018), on H. B. McMahan et al.: "Communication-Efficient Learning of Deep
-Networks from Decentralized Data" (2017).
+S. Caldas et al.: "LEAF: A Benchmark for Federated Settings" (2018), on H. B. McMahan et al.: "Communication-Efficient
+Learning of Deep Networks from Decentralized Data" (2017).
 """
 
 import string
@@ -46,7 +46,7 @@ class Shakespeare(Task):
     preprocessing: ClassVar[Mapping[str, Any]] = {"characters": CHARACTERS}
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
-        """Return a small network that uses the last 16 characters (the default; 27,472 parameters), and LEAF's with 817,872."""
+        """Return the default network, for the last 16 characters, with 27,472 parameters, and LEAF's with 817,872."""
         return {"small": self._small, "lstm": self._lstm}
 
     def load(self) -> Examples:

@@ -26,9 +26,9 @@ from edgetrain.common.application.sources import read_files
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.common.whole_files import create_folder, write_files
-from edgetrain.contracts import INPUT_NAMES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
+from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.errors import DataFileInvalid
-from edgetrain.models.inference.raw_inputs import add_column_names, make_from_arrays_entry
+from edgetrain.models.inference.raw_inputs import add_column_names, mark_arrays
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
 
@@ -101,7 +101,7 @@ class BuiltProgram:
 
         Devices and predictions need them to read tables.
         """
-        return self._with_preprocessing(add_column_names(self.spec, index))
+        return self._with_spec(add_column_names(self.spec, index))
 
     def for_task(self, task: Task, index: DataIndex | None = None) -> "BuiltProgram":
         """Return the program with what sites need to read tables for a task that declares no `columns`.
@@ -109,19 +109,16 @@ class BuiltProgram:
         That is the name of the label column and the names of the inputs. Its `task.json` also records whether examples
         that look like images were imported as arrays.
         """
-        preprocessing = self.spec.preprocessing | make_from_arrays_entry(self.spec, index)
-        if TABLE_COLUMNS not in preprocessing:
-            # The entry is left out for the default name, which `Task` has.
-            if task.kind == "classification" and task.label_column != Task.label_column:
-                preprocessing[LABEL_COLUMN] = task.label_column
-            preprocessing |= make_input_names_entry(task)
-        return self._with_preprocessing(preprocessing)
+        spec = add_input_names(mark_arrays(self.spec, index), task)
+        # The label column is left out for the default name, which `Task` has.
+        if spec.input_spec.columns is None and task.kind == "classification" and task.label_column != Task.label_column:
+            spec = spec.with_input(label_column=task.label_column)
+        return self._with_spec(spec)
 
-    def _with_preprocessing(self, preprocessing: dict[str, Any]) -> "BuiltProgram":
-        """Return the program with this `preprocessing` in its `task.json`. A change gives it a new id."""
-        if preprocessing == self.spec.preprocessing:
+    def _with_spec(self, spec: TaskSpec) -> "BuiltProgram":
+        """Return the program with this `task.json`. A change gives it a new id."""
+        if spec == self.spec:
             return self
-        spec = self.spec.model_copy(update={"preprocessing": preprocessing})
         files = {**self.files, keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode()}
         return replace(self, program_id=program_id_of(files), spec=spec, files=files, key=None)
 
@@ -223,14 +220,11 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
             shutil.rmtree(entry, ignore_errors=True)
 
 
-def make_input_names_entry(task: Task) -> dict[str, list[str]]:
-    """Return the `preprocessing` entry with the names of a model's inputs.
-
-    It is empty unless each input is one number and the task has no `columns`.
-    """
+def add_input_names(spec: TaskSpec, task: Task) -> TaskSpec:
+    """Return the spec with the names of the model's inputs, if each input is one number and it has no `columns`."""
     # Only a task that was made from a model's file has `shapes`. It has names if the model has several inputs.
     names = getattr(getattr(task, "shapes", None), "inputs", ())
-    return {INPUT_NAMES: [*names]} if len(names) == task.x.size and TABLE_COLUMNS not in task.preprocessing else {}
+    return spec.with_input(names=names) if len(names) == task.x.size and spec.input_spec.columns is None else spec
 
 
 def program_id_of(files: Mapping[str, bytes]) -> str:

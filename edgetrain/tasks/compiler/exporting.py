@@ -38,7 +38,7 @@ from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent
 from edgetrain.tasks.compiler.differentiating.refusals import lacking
 from edgetrain.tasks.compiler.differentiating.settings import for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
-from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
+from edgetrain.tasks.compiler.half_precision import shrink_file
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import LoweredNetwork
 from edgetrain.tasks.compiler.planning import NoPlan, plan_of
@@ -129,9 +129,8 @@ def export_program(
         # `lacking` finds the layer for which LiteRT lacks an operator.
         raise lacking(model, str(error)) from error
     # `constants` counts the frozen numbers, which are stored in the file and may fit into a smaller type.
-    # With `keeps_bytes`, a program that release 0.5 could build is shrunk as it was then, and keeps its id.
     if spec.constants:
-        program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front))
+        program = shrink_file(program)
     return with_train(program) if is_train_derived else program
 
 
@@ -161,7 +160,7 @@ def export_front(front: Any, spec: TaskSpec) -> bytes:
         raise lacking(front, str(error)) from error
     # Simulations share features that are rounded to bytes. The file then has to compute them with the same operators as
     # the training program, and so is shrunk in the same way.
-    return shrink_file(program, keeps_bytes=is_program_of_0_5(spec, front)) if spec.has_rounded_features else program
+    return shrink_file(program) if spec.has_rounded_features else program
 
 
 def slow_because(model: Any, spec: TaskSpec) -> str | None:

@@ -25,7 +25,7 @@ from edgetrain.models.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CE
 from edgetrain.tasks.compiler.converting import frozen_program_of, stored_frozen_program_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.exporting import slow_because
-from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
+from edgetrain.tasks.compiler.half_precision import shrink_file
 from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
 from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
 from edgetrain.tasks.compiler.lowering.rows import rows_of
@@ -131,9 +131,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
     else:
         graph = concrete.graph
         program = frozen_program_of(concrete.graph, [INPUT], names)
-    # `shrink_file` makes the file smaller without changing its results. A model that release 0.5 could build must get
-    # the same bytes as then, so that its program keeps its id.
-    return Frozen(graph, shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model)))
+    return Frozen(graph, shrink_file(program))
 
 
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:

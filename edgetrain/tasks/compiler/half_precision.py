@@ -1,8 +1,7 @@
 """Shrink a LiteRT file without changing any number that it computes.
 
 Pretrained kernels are rounded when they are loaded, but the converter stores them as float32. Here each kernel that
-float16 or int8 holds exactly is stored in that type, and an operator DEQUANTIZE restores it. Programs that release 0.5
-could build get only the shrinking that it had, so that they keep their ids.
+float16 or int8 holds exactly is stored in that type, and an operator DEQUANTIZE restores it.
 
 The compiler calls `shrink_file` on training programs and on the models that it freezes for publication. A *kernel* is a
 layer's array of weights. A program's id is a hash of its bytes, and sites approve a program by such a hash.
@@ -21,9 +20,7 @@ import flatbuffers
 import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
-from edgetrain.contracts.tasks import INPUT_KIND, TaskSpec
 from edgetrain.tasks.pretrained.kernel_grids import MIN_BYTES, fits_half, split_into_levels
-from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
 
 CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DEPTHWISE_CONV_2D)
 #: Dense layers and attention become products of matrices, and in a frozen model so do some convolutions.
@@ -33,26 +30,13 @@ BROADCASTING: Final = tuple(getattr(schema.BuiltinOperator, name) for name in ("
 #: The first versions of the operator DEQUANTIZE that read float16, and int8 with a scale for each channel.
 HALF_VERSION = 3
 INT8_VERSION = 5
-#: A kernel with fewer weights stays in float16, which older runtimes read too.
+#: A kernel with fewer weights stays in float16, because int8 would save little.
 MIN_INT8_WEIGHTS: Final = 1 << 17
 
 
-def is_program_of_0_5(spec: TaskSpec, *models: Any) -> bool:
-    """Return whether release 0.5 could build this program, whose id must then stay the same."""
-    # A program with an `input_kind` or with a later backbone cannot have been built by that release.
-    return INPUT_KIND not in spec.preprocessing and not any(
-        has_backbone_after_0_5(one) for one in models if one is not None
-    )
-
-
-def shrink_file(file: bytes, *, keeps_bytes: bool = False) -> bytes:
-    """Return a smaller file that computes the same.
-
-    With `keeps_bytes`, only the kernels of convolutions shrink, so that the file has the same bytes as in release 0.5.
-    Otherwise those of all `WITH_KERNELS` do, and so does a constant that is the second operand of an addition.
-    """
-    if keeps_bytes:
-        return halve_kernels(file, CONVOLUTIONS)
+def shrink_file(file: bytes) -> bytes:
+    """Return a smaller file that computes the same."""
+    # A constant that is the second operand of an addition shrinks like a kernel.
     return halve_kernels(_replace_uniform_constants(file), (*WITH_KERNELS, schema.BuiltinOperator.ADD), tries_int8=True)
 
 

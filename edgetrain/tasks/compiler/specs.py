@@ -7,8 +7,7 @@ describes the model to functions, devices and sites, which do not have that defi
 import sys
 from typing import Any, Final
 
-from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
-from edgetrain.contracts.tasks import AVERAGE_BOXES
+from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.tasks.base import Task, find_label_scale
 from edgetrain.tasks.class_weights import class_weight_of
@@ -46,13 +45,9 @@ def task_spec(
         loss=loss_named(loss or task.loss) or task.loss,
         metrics=task.metrics,
         client=task.client,
-        # Two further settings are stored among these entries: the range of valid inputs, and whether a detector
-        # averages overlapping boxes instead of searching for peaks.
-        preprocessing={
-            **task.preprocessing,
-            **_range_of(task),
-            **({AVERAGE_BOXES: True} if task.average_boxes else {}),
-        },
+        input_spec=task.input_spec.changed(range=_range_of(task)),
+        preprocessing=dict(task.preprocessing),
+        averages_boxes=task.average_boxes,
         kind=task.kind,
         heads=task.output_heads,
         run_defaults=task.run_defaults,
@@ -67,12 +62,12 @@ def task_spec(
     )
 
 
-def _range_of(task: Task) -> dict[str, list[float]]:
-    """Return the entry of `preprocessing` with the smallest and the largest input that the task accepts, if it has any.
+def _range_of(task: Task) -> list[float] | None:
+    """Return the smallest and the largest input that the task accepts, if it has any.
 
     A detector needs none, because its images are always within the range. An infinite bound becomes the largest finite
     float, because JSON has no infinity.
     """
     if task.x_range is None or task.kind == "detection":
-        return {}
-    return {X_RANGE: [min(max(float(bound), -sys.float_info.max), sys.float_info.max) for bound in task.x_range]}
+        return None
+    return [min(max(float(bound), -sys.float_info.max), sys.float_info.max) for bound in task.x_range]

@@ -5,8 +5,7 @@ makes the files smaller. That happens only if `fits_half` finds the array large 
 the files lose nothing, and still compute in float32. Exports (`keras_files.py`), the archives for training jobs
 (`tasks/files/job_archive.py`) and these jobs' outputs (`training_jobs/outputs.py`) use this.
 
-A model without a backbone, or with only those that release 0.5 had, is written in float32 throughout, as that release
-did. `has_backbone_after_0_5` decides that.
+A model without a backbone is written in float32 throughout.
 
 Importing this module imports TensorFlow.
 """
@@ -25,7 +24,7 @@ import tensorflow as tf
 from edgetrain.common.array_types import Array
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
-from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
+from edgetrain.tasks.pretrained.table import MARK, find_backbones
 
 
 def save_keras_model(model: Any, path: Path) -> None:
@@ -38,7 +37,7 @@ def save_keras_model(model: Any, path: Path) -> None:
             store[name] = _halve(variable)
 
     with ExitStack() as stack:
-        for layer in layers_within(model) if has_backbone_after_0_5(model) else ():
+        for layer in layers_within(model):
             # The attribute `MARK` identifies the layers of a backbone. Keras saves each layer by calling its
             # `save_own_variables`, which is replaced on these objects until the file is written.
             if hasattr(layer, MARK):
@@ -49,7 +48,7 @@ def save_keras_model(model: Any, path: Path) -> None:
 
 def export_saved_model(model: Any, folder: Path) -> None:
     """Write a SavedModel with Keras's endpoint `serve`."""
-    if not has_backbone_after_0_5(model):
+    if not find_backbones(model):
         model.export(folder, verbose=False)
         return
     # The SavedModel gets separate variables, in float16 if that is exact, and casts them back in each call.
@@ -74,7 +73,7 @@ def halve_frozen_graph(model: Any, body: bytes) -> bytes:
 
     A Cast node restores float32.
     """
-    if not has_backbone_after_0_5(model):
+    if not find_backbones(model):
         return body
     graph = tf.compat.v1.GraphDef.FromString(body)
     for node in [node for node in graph.node if node.op == "Const"]:

@@ -52,8 +52,6 @@ SEED: Final = 29
 SAVING_REMEDY: Final = (
     "give your layers a get_config that returns all their arguments, and replace Lambda layers by such layers"
 )
-#: This name has to stay: the applications that earlier releases have copied for users import it from here.
-written = stage_file
 
 
 def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:

@@ -19,7 +19,7 @@ from edgetrain.tasks.export.keras_files import compare_outputs
 from edgetrain.tasks.export.packages import require_onnx_packages
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
-from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
+from edgetrain.tasks.pretrained.table import find_backbones
 
 #: Packages with which Keras converts to ONNX, and the result is checked.
 CONVERTERS: Final = ("onnx", "onnxruntime", "tf2onnx")
@@ -67,9 +67,7 @@ def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
     model(np.zeros((1, *x.shape), x.dtype))  # Keras exports only models that were called before
     model.export(path, format="onnx", verbose=False, input_signature=[example])
     _replace_erfc(path)
-    # This applies only to pretrained backbones that release 0.5 lacked. Other models' files keep their constants in
-    # float32.
-    if has_backbone_after_0_5(model):
+    if find_backbones(model):
         _halve_constants(path)
 
 

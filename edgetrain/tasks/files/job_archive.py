@@ -16,6 +16,7 @@ from typing import Final
 from edgetrain.common.archives import pack, unpack
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.python_sources import content_of, files_of
+from edgetrain.migrations.task_files.defaults import ARCHIVE_FORMAT, migrate_archive
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
@@ -65,7 +66,7 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
         backbones.append(MOBILENET.name)  # the task itself may have read its frozen layers from `objects`
     for backbone in dict.fromkeys(backbones):
         files |= {f"{PRETRAINED}/{path}": body for path, body in BACKBONES[backbone].read_job_files().items()}
-    return pack(files) if files else None
+    return pack(files | ARCHIVE_FORMAT) if files else None
 
 
 def _saved_model(task: Task) -> dict[str, bytes]:
@@ -122,6 +123,7 @@ def use_archive(body: bytes, folder: Path) -> Path | None:
         tarfile.TarError, OSError, EOFError: it is not such an archive.
     """
     unpack(body, folder)
+    migrate_archive(folder)
     if (folder / PRETRAINED).is_dir():
         os.environ[FOLDER_VARIABLE] = str(folder / PRETRAINED)
     if not (folder / ENTRY).is_file():

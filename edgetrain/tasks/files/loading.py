@@ -5,7 +5,7 @@ A task's file is executed, and its variables show which of four forms it has: a 
 subclass of `Task` too, so that all forms pass the same checks.
 
 A *trainer* is a user's own training code in place of a Keras model. A *short* task is that of a file with just a
-`model`. A *learner* is fitted from sums over the examples, and not by gradients. `preprocessing` is the part of the
+`model`. A *learner* is fitted from sums over the examples, and not by gradients. `input_spec` is the part of the
 task that is stored in `task.json` to describe how raw input becomes an example.
 """
 
@@ -24,13 +24,14 @@ from typing import Any, Final
 
 from edgetrain.common.text.python_sources import content_of, digest_of, read_sources
 from edgetrain.common.text.source_lines import line_of
-from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, ClientSettings, TaskOrigin, TensorSpec
+from edgetrain.contracts import ClientSettings, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings, Linear, Trees
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
 from edgetrain.ids import ID_PATTERN
 from edgetrain.inputs import Images
 from edgetrain.inputs.base import InputSettings
+from edgetrain.migrations.task_files.defaults import migrate_source
+from edgetrain.migrations.task_files.imports import provide_moved_modules
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.class_weights import class_weight_of
@@ -151,7 +152,7 @@ def _find_task(module: ModuleType, path: Path) -> Task:
     if short is None:
         raise TaskInvalid(
             f"{path} does not define a task: expected one class of edgetrain.Task, or a function `model` that "
-            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees(version=3)`"
+            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees()`"
         )
     return _check_and_create(short, str(path))
 
@@ -241,8 +242,9 @@ def _execute_file(path: Path) -> ModuleType:
     vars(module)[SOURCE_SHA256] = digest_of(sources)
     # The sources are keyed by their modules' names, and the file itself has the empty name.
     make_importable(full.parent, sources.keys() - {""})
+    provide_moved_modules(sources.values())
     # If the source uses Keras, this seeds it, so that the model gets the same initial weights each time.
-    prepare_keras(source := content_of(sources[""]))
+    prepare_keras(source := migrate_source(full, content_of(sources[""])))
     try:
         # Compiled here instead of imported: an import would cache a .pyc,
         # which is out of date after two changes within a second.
@@ -257,7 +259,7 @@ def _execute_file(path: Path) -> ModuleType:
 
 
 def _record_input_kind(task: type[Task], where: str) -> None:
-    """Add a task's `input_kind` to its `preprocessing`, or raise `TaskInvalid` if it contradicts the task."""
+    """Add a task's `input_kind` to its `input_spec`, or raise `TaskInvalid` if it contradicts the task."""
     declared = getattr(task, "input_kind", None)
     if isinstance(declared, type) and issubclass(declared, InputSettings):
         raise TaskInvalid(f"{where}: input_kind is a class: expected input_kind = {declared.__name__}(...)")
@@ -272,14 +274,14 @@ def _record_input_kind(task: type[Task], where: str) -> None:
         raise TaskInvalid(f"{stated}, and a detector takes images: remove it")
     if (expected := declared.explain_misfit(task.x.shape)) is not None:
         raise TaskInvalid(f"{stated}, and an example has the shape {task.x.shape}: expected {expected}")
-    task.preprocessing = {**task.preprocessing, INPUT_KIND: declared.to_json()}
+    task.input_spec = task.input_spec.changed(kind=declared.to_json())
     # Sites and devices have only `task.json`, so a label column other than the default is recorded there.
     if task.kind == "classification" and task.label_column != Task.label_column:
-        task.preprocessing = {**task.preprocessing, LABEL_COLUMN: task.label_column}
+        task.input_spec = task.input_spec.changed(label_column=task.label_column)
 
 
 def _check_and_create(task_class: type[Task], where: str) -> Task:
-    """Check a task's class, complete its `preprocessing`, and return an instance.
+    """Check a task's class, complete its `input_spec`, and return an instance.
 
     `where` names the file or the entry point, and begins every message.
 
@@ -310,9 +312,9 @@ def _check_and_create(task_class: type[Task], where: str) -> Task:
                 f"{where}: the columns give {columns.width} numbers, and an example has {task_class.x.size}: "
                 "expected Input((columns.width,))"
             )
-        task_class.preprocessing = {**task_class.preprocessing, TABLE_COLUMNS: columns.to_json()}
+        task_class.input_spec = task_class.input_spec.changed(columns=columns.to_json())
         if task_class.kind == "classification" and task_class.label_column != Task.label_column:
-            task_class.preprocessing = {**task_class.preprocessing, LABEL_COLUMN: task_class.label_column}
+            task_class.input_spec = task_class.input_spec.changed(label_column=task_class.label_column)
     _record_input_kind(task_class, where)
     complaint = complaint_about(task_class)
     if complaint is not None:

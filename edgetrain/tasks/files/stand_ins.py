@@ -21,6 +21,7 @@ from typing import Any, Final, NoReturn
 
 from edgetrain.common.phases import shown
 from edgetrain.common.text.python_sources import digest_of, read_sources
+from edgetrain.migrations.task_files.defaults import is_migrated_in_memory
 from edgetrain.tasks.base import DEFAULT, Examples, Task, columns_of
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.calls import OURS, models_of
@@ -54,6 +55,8 @@ def known_task(path: Path, note: Callable[[str], None] | None = None) -> Task:
         note: Is called with the progress of a slow import.
     """
     file = path.absolute()
+    if is_migrated_in_memory(file):
+        return task_of_file(path)
     description = recall(file, TOPIC)
     if description is not None and description["sha256"] == digest_of(read_sources(file)):
         return _stand_in(path, description, note)

@@ -24,6 +24,8 @@ import numpy as np
 
 from edgetrain.common.text.python_sources import content_of, read_sources, tree_of
 from edgetrain.ids import is_id
+from edgetrain.migrations.task_files.defaults import migrate_source
+from edgetrain.migrations.task_files.imports import provide_moved_modules
 from edgetrain.models.runtime.trainers.calls import seeded
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.calls import load_examples
@@ -134,8 +136,10 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
     sources = read_sources(file)
     name = type(task).__module__
     make_importable(file.parent, sources.keys() - {""})
+    provide_moved_modules(sources.values())
+    source = migrate_source(file, content_of(sources[""]))
     variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
-    statements = [part for node in tree_of(content_of(sources[""])).body for part in _parts_of(node)]
+    statements = [part for node in tree_of(source).body for part in _parts_of(node)]
     # Each statement is compiled by itself, so each needs the file's imports from `__future__` in front of it.
     futures = [node for node in statements if isinstance(node, ast.ImportFrom) and node.module == "__future__"]
     with _keras_refused():

@@ -185,19 +185,6 @@ def describe_choices() -> str:
     return "; ".join(f"from --{kind}: {', '.join(names[:-1])} or {names[-1]}" for kind, names in choices.items())
 
 
-def has_backbone_after_0_5(model: Any) -> bool:
-    """Return whether a Keras model has a backbone that Edgetrain 0.5 lacked.
-
-    Callers apply newer conversions only to such models. The programs of all others must keep their bytes, and so their
-    ids.
-    """
-    return not {*find_backbones(model)} <= {EFFICIENTNET.name, MOBILENET.name}
-
-
-#: Copies of the application from release 0.6 import this name.
-has_later_backbone: Final = has_backbone_after_0_5
-
-
 def find_backbones(model: Any) -> tuple[str, ...]:
     """Return the names of the backbones from which a Keras model has layers."""
     from edgetrain.tasks.keras_internals import layers_within

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS
+from edgetrain.contracts import InputSpec
 from edgetrain.contracts.learners import Trees
 from edgetrain.federated import weights
 from edgetrain.federated.learners.registry import add_learner
@@ -17,7 +17,7 @@ from tests.helpers.boosting import make_spec
 
 COLUMNS = Columns(Number("heat"), Number("age"))
 NAMES = {"task": "pumps", "labels": ("good", "worn")}
-NAMES["preprocessing"] = {TABLE_COLUMNS: COLUMNS.to_json(), LABEL_COLUMN: "state"}
+NAMES["input_spec"] = InputSpec(columns=COLUMNS.to_json(), label_column="state")
 SPEC = add_learner(make_spec(COLUMNS, "classification", 2).model_copy(update=NAMES), Trees(depth=2))
 #: Other pumps wear with heat, and this device's with age.
 #: So the shared model answers `worn`, and the personal one `good`.

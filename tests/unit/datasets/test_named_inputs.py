@@ -9,7 +9,7 @@ import pytest
 import edgetrain
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import SiteData, TensorSpec
+from edgetrain.contracts import InputSpec, SiteData, TensorSpec
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.rows import TableSource
@@ -37,7 +37,7 @@ def task_with(*columns, labels=("no", "yes"), width=3, **more):
     if columns:
         described = Columns(*columns)
         width = described.width
-        more = {"columns": described, "preprocessing": {"table_columns": described.to_json()}}
+        more = {"columns": described, "input_spec": InputSpec(columns=described.to_json())}
     return edited(labels, x=TensorSpec(name="x", shape=(width,)), x_range=None, **more)
 
 

@@ -8,7 +8,7 @@ import pytest
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.clients.shared.omissions import count_omissions
-from edgetrain.contracts import RoundTerms, SiteData, TaskPolicy, TensorSpec
+from edgetrain.contracts import InputSpec, RoundTerms, SiteData, TaskPolicy, TensorSpec
 from edgetrain.contracts.assessment import Assessment, ClassCounts
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.models.evaluation.verdicts import verdict_of
@@ -21,7 +21,7 @@ from tests.helpers.fakes.site_data import spec_of
 
 SHIFTS = Columns(Category("shift", ("day", "night")))
 BY_SHIFT = TABLE.changed(
-    columns=SHIFTS, preprocessing={"table_columns": SHIFTS.to_json()}, x=TensorSpec(name="x", shape=(2,))
+    columns=SHIFTS, input_spec=InputSpec(columns=SHIFTS.to_json()), x=TensorSpec(name="x", shape=(2,))
 )
 
 

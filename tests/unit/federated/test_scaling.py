@@ -8,9 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
-from edgetrain.contracts import TensorSpec
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.contracts.scaling import Scaling
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.scaling.estimators import FeatureEstimator
 from edgetrain.federated.scaling.layout import find_layout
@@ -91,7 +90,7 @@ def test_features_of_any_size_are_centred_and_get_one_length(unit):
 
 
 def test_silence_keeps_its_zeros_and_moves_no_centre():
-    of_sound = FEATURES.model_copy(update={"preprocessing": {INPUT_KIND: Sound().to_json()}})
+    of_sound = FEATURES.model_copy(update={"input_spec": InputSpec(kind=Sound().to_json())})
     x = np.float32([[0] * 5, [1] * 5])
     y = np.zeros(2)
     estimate = np.full((3, 5), 2)

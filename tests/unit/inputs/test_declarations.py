@@ -5,8 +5,7 @@ import pandas as pd
 import pytest
 
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated.protocol.features import find_reason_to_decline, list_program_features
 from edgetrain.inputs import Arrays, Images, Sound, Windows
@@ -26,7 +25,7 @@ labels, learner, x = ("a", "b"), Trees(), TensorSpec(name="x", shape=(1,))
 
 
 def declare(settings, **changes):
-    return spec_for(settings.shape or (49, 10, 1), ("a", "b"), **{INPUT_KIND: settings.to_json() | changes})
+    return spec_for(settings.shape or (49, 10, 1), ("a", "b"), input_kind=settings.to_json() | changes)
 
 
 def test_only_a_task_that_declares_nothing_is_guessed():
@@ -54,7 +53,7 @@ def test_later_settings_of_logs_are_features(change, name):
 
 
 def test_data_stay_valid_if_a_task_declares_a_kind_without_settings():
-    stored = derive_encoding(edited().changed(preprocessing={INPUT_KIND: Arrays().to_json()})).model_dump()
+    stored = derive_encoding(edited().changed(input_spec=InputSpec(kind=Arrays().to_json()))).model_dump()
     assert stored == derive_encoding(edited()).model_dump()
     assert stored.keys() == {"version", "labels", "x", "y"}
 
@@ -83,7 +82,7 @@ def test_a_base_version_needs_inputs_with_the_same_meaning():
 
 
 def test_dataframes_are_cut_into_windows_and_so_is_their_test_set():
-    task = edited(("a", "b"), x=TensorSpec(name="x", shape=LOG.shape), preprocessing={INPUT_KIND: LOG.to_json()})
+    task = edited(("a", "b"), x=TensorSpec(name="x", shape=LOG.shape), input_spec=InputSpec(kind=LOG.to_json()))
     log = pd.DataFrame({"b": 1, "a": np.arange(50), "label": "b"})
     given = gather_arguments(task=task, data={"anna": log[:30]}, test=log[30:], rate=10)
     with task_and_data(given, SILENT) as (_, source):

@@ -47,7 +47,7 @@ interface Inputs {
 /** Check and convert `task.json`. Throws `Unexpected` if it is invalid, or if the task does not learn classes. */
 export function parseProgramSpec(value: unknown): ProgramSpec {
   const spec = fields(value, "task.json");
-  if (spec["format"] !== 1 || spec["loss"] !== LOSS || spec["masked"] === true) {
+  if ((spec["format"] !== 1 && spec["format"] !== 2) || spec["loss"] !== LOSS || spec["masked"] === true) {
     throw new Unexpected(`format ${spec["format"]} with loss ${spec["loss"]}`);
   }
   const tensor = (entry: unknown) => {
@@ -67,7 +67,7 @@ export function parseProgramSpec(value: unknown): ProgramSpec {
     statistics: list(spec["statistics"] ?? [], "statistics").map((name) => text(name, "statistics")),
     constrained: list(spec["constrained"] ?? [], "constrained").map((name) => text(name, "constrained")),
     noise: number(spec["noise"] ?? 0, "noise"),
-    features: spec["features"] === undefined ? null : tensor(spec["features"]).shape,
+    features: (spec["features"] ?? null) === null ? null : tensor(spec["features"]).shape,
     classWeight: spec["weighted"] === true ? weights : null,
     thresholds: thresholdsIn(spec),
   };

@@ -25,8 +25,11 @@ const TASK: Description<Spec> = {
   parse: (value) => {
     const spec = fields(value, "task.json");
     const shape = list(fields(spec["x"], "x")["shape"], "shape").map((side) => number(side, "shape"));
-    const columns = fields(spec["preprocessing"] ?? {}, "preprocessing")["table_columns"];
-    return columns === undefined ? { shape } : { shape, columns: parseColumns(columns) };
+    const columns =
+      spec["format"] === 1
+        ? fields(spec["preprocessing"] ?? {}, "preprocessing")["table_columns"]
+        : fields(spec["input_spec"], "input_spec")["columns"];
+    return columns === undefined || columns === null ? { shape } : { shape, columns: parseColumns(columns) };
   },
 };
 

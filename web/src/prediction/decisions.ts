@@ -22,8 +22,8 @@ export function decideClass(probabilities: readonly number[], thresholds: Thresh
   return best;
 }
 
-/** Read the thresholds of a `task.json`. Throws `Unexpected`. */
+/** Read the thresholds of a `task.json`. Format 1 has them in `preprocessing`. Throws `Unexpected`. */
 export function thresholdsIn(spec: Fields): Thresholds {
-  const stowed = fields(spec["preprocessing"] ?? {}, "preprocessing")["edgetrain_thresholds"];
-  return stowed === undefined ? null : list(stowed, "thresholds").map((one) => number(one, "thresholds"));
+  const found = spec["thresholds"] ?? fields(spec["preprocessing"] ?? {}, "preprocessing")["edgetrain_thresholds"];
+  return found === undefined ? null : list(found, "thresholds").map((one) => number(one, "thresholds"));
 }

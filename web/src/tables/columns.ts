@@ -30,7 +30,7 @@ export interface Columns {
   readonly missing: readonly string[];
 }
 
-/** Read `preprocessing.table_columns` of a `task.json`. Throws `Unexpected`. */
+/** Read the columns of a `task.json`. Throws `Unexpected`. */
 export function parseColumns(value: unknown): Columns {
   const found = fields(value, "table_columns");
   const notations = list(found["notations"] ?? [], "notations");

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Float32
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.errors import TaskInvalid
 
 
@@ -45,9 +45,9 @@ def list_features(spec: TaskSpec) -> tuple[Feature, ...]:
         TaskInvalid: the columns do not account for all inputs.
     """
     # This is the JSON form of the task's columns. The positions below have to match those of `Columns.encode`.
-    table = spec.preprocessing.get(TABLE_COLUMNS)
+    table = spec.input_spec.columns
     if table is None:
-        names = spec.preprocessing.get(INPUT_NAMES) or [f"input {index + 1}" for index in range(spec.x.size)]
+        names = spec.input_spec.names or [f"input {index + 1}" for index in range(spec.x.size)]
         return tuple(Feature(name, index) for index, name in enumerate(names))
     features = list[Feature]()
     begin = 0

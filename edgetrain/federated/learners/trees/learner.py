@@ -36,7 +36,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
-from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.drift import Counts
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import TaskInvalid
@@ -104,7 +104,7 @@ class TreesLearner(StandaloneLearner):
         self._is_category = np.array([one.categories > 0 for one in self.features])
         #: The positions of the features that are numbers, whose values are counted on the grid.
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
-        columns = spec.preprocessing.get(TABLE_COLUMNS, {}).get("columns", ())
+        columns = (spec.input_spec.columns or {}).get("columns", ())
         self._number_columns = {one["name"] for one in columns if one["kind"] == "number"}
         # Several labels would each need their own products, because their Hessians differ. Classes can share one.
         has_one_hessian = self.objective.has_numbers or self.objective.outputs == 1

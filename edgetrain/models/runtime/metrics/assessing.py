@@ -20,7 +20,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
 from edgetrain.common.intervals import compute_wilson_interval, count_effective, estimate_share
 from edgetrain.common.text.names import listed
-from edgetrain.contracts import METRICS, SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, TABLE_COLUMNS, Kind, TaskSpec
+from edgetrain.contracts import METRICS, SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, Kind, TaskSpec
 from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResult
 from edgetrain.contracts.columns import has_dates
 from edgetrain.contracts.heads import are_alike
@@ -72,7 +72,7 @@ def assess_metrics(
         metric=metric,
         examples=examples,
         image_model=spec.model if has_images else None,
-        has_dates=spec.kind == "regression" and has_dates(spec.preprocessing.get(TABLE_COLUMNS)),
+        has_dates=spec.kind == "regression" and has_dates(spec.input_spec.columns),
         thresholds=name_thresholds(spec.labels, spec.thresholds),
     )
     known = _count_sources(known, clients, beside)

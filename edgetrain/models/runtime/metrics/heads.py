@@ -17,6 +17,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.heads import Head, locate_heads
 from edgetrain.contracts.metrics import MAE
+from edgetrain.contracts.tasks import InputSpec
 from edgetrain.models.runtime.metrics.task_metrics import measured
 from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, weigh_answers
 
@@ -46,7 +47,7 @@ def describe_as_task(spec: TaskSpec, head: Head) -> TaskSpec:
         "y": (spec.y[0].model_copy(update={"shape": shape}),),
         "metrics": (MAE if head.kind == "regression" else "accuracy",),
     }
-    return spec.model_copy(update={**head_fields, "heads": (), "preprocessing": {}})
+    return spec.model_copy(update={**head_fields, "heads": (), "preprocessing": {}, "input_spec": InputSpec()})
 
 
 def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, HeadAnswers]:

@@ -14,7 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.metrics import MAE, RMSE, choose_naive_metric
 from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
 from edgetrain.models.runtime.metrics.number_metrics import average_rows
@@ -112,13 +112,13 @@ def _locate_numbers(spec: TaskSpec) -> dict[str, int]:
 
     There are none for unnamed inputs with several axes, such as an image.
     """
-    if TABLE_COLUMNS in spec.preprocessing:
+    if spec.input_spec.columns is not None:
         # Imported here, so that the functions of other runs start without the readers of tables.
         from edgetrain.inputs.tables.columns import Columns
 
-        columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+        columns = Columns.of_json(spec.input_spec.columns)
         return {f"the column {column.name}": place for place, column in columns.locate_numbers().items()}
-    if names := spec.preprocessing.get(INPUT_NAMES):
+    if names := spec.input_spec.names:
         return {f"the column {name}": place for place, name in enumerate(names)}
     if len(spec.x.shape) == 1:
         return {f"input {place + 1}": place for place in range(spec.x.size)}

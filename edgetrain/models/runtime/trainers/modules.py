@@ -20,6 +20,7 @@ from types import ModuleType
 from typing import Final
 
 from edgetrain.common.module_finders import is_of_a_task
+from edgetrain.migrations.task_files.imports import provide_moved_modules
 from edgetrain.models.runtime.trainers.calls import seeded
 from edgetrain.models.runtime.trainers.code import Code
 
@@ -37,6 +38,7 @@ def anew(code: Code) -> Iterator[ModuleType]:
     After the block, the code's modules are emptied, which frees any model that they hold. So none of their functions or
     objects may be used after the block.
     """
+    provide_moved_modules(code.files.values())
     # The name of each module -> the path of its file.
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     # Modules of these names that are loaded already are put aside, and restored after the block.

@@ -77,7 +77,7 @@ def describe_windows(settings: Windows) -> dict[str, Any]:
         "has_calendar": settings.has_calendar,
         "series_columns": settings.series_columns,
         # `steps` is set if the calendar decides a reading's place, as with months or working days.
-        **settings.model_dump(mode="json", include={"steps", "working_days"}),
+        **settings.model_dump(mode="json", include={"steps", "working_days"}, exclude_defaults=True),
     }
     if settings.needs_dates:
         # The time may be spread over several columns, such as a date and an hour.

@@ -207,7 +207,7 @@ class Rows:
         weights, thresholds = replace_class_weights(self._spec.class_weight, self._spec.thresholds)
         as_generated = self._spec.model_copy(update={"class_weight": weights, "thresholds": thresholds})
         try:
-            program = StandaloneProgram(add_learner(as_generated, Trees(version=3)))
+            program = StandaloneProgram(add_learner(as_generated, Trees()))
         except TaskInvalid as error:
             return Baseline(reason=str(error))
         if program.learner.sums > MAX_TREE_SUMS:

@@ -14,7 +14,7 @@ import numpy as np
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, TaskSpec
+from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused
 from edgetrain.inputs.encoders import EncodedInputs
@@ -57,7 +57,7 @@ class ServedModel:
         # Requests go to `interface.task`, so that has to be the name under which the model is served.
         self.interface = read_served_interface(spec, version, models.get).model_copy(update={"task": task})
         # A form says how a table's columns are encoded. Other inputs have none.
-        form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
+        form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and spec.input_spec.columns is not None else None
         reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)
         self._monitor = Monitor(self.interface, form.columns if form else None, reference)
         self.encoder = open_encoder(self.interface, form)

@@ -90,7 +90,7 @@ class DetectorGraph:
 
 
 def read_network(file: bytes) -> DetectorGraph:
-    """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release.
+    """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made.
 
     The graph's only output is the map. Whatever does not depend on the image becomes a constant, such as a kernel that
     the file stores as float16 and converts. The values of these come from running the file once.

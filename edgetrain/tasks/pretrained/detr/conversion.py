@@ -1,7 +1,7 @@
 """Convert DETR's weights into `model.tflite` and the decoder of its `detector.json`.
 
 The model ends with the outputs of a single-shot detector: each of DETR's queries is an anchor that covers the whole
-image. So endpoints and devices need no other decoder for it, and those of earlier releases can run it.
+image. So endpoints and devices need no other decoder for it.
 
 DETR is a pretrained detector that predicts a fixed number of objects, one for each *query*. A single-shot detector
 (SSD) gives each box relative to a fixed *anchor* box, and a logit for each class whose sigmoid is the score. The

@@ -23,8 +23,7 @@ SOURCE: Final = f"huggingface:{WEIGHTS.repository}"
 LICENCE: Final = "Apache-2.0"
 TITLE: Final = "COCO's 80 classes (DETR with a ResNet-50)"
 
-#: The checksum of the converted `model.tflite`. A cached file with other bytes is damaged, or comes from another
-#: release, and is converted again.
+#: The checksum of the converted `model.tflite`. A cached file with other bytes is converted again.
 MODEL_SHA256: Final = "5deab266721c36df101a4126a894166f228cf0f2cb8ecd3e4cf9919fe9cb3b43"
 
 #: The version's origin, for its manifest.

@@ -22,7 +22,6 @@ from edgetrain.clients.shared import layout
 from edgetrain.contracts import DeviceReport
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import Counts, Histogram, Reference
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import ApiUnavailable
 from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
@@ -295,7 +294,7 @@ def test_every_kind_of_input_is_counted_and_its_change_told(pump, tmp_path, kind
         "sound": Sound(window=8000, hop=8000),
     }.get(kind)
     shape = {"arrays": (3,), "images": (8, 8, 3)}.get(kind) or settings.shape
-    pump.roll_out(2, spec_for(shape, ("low", "high"), **({INPUT_KIND: settings.to_json()} if settings else {})))
+    pump.roll_out(2, spec_for(shape, ("low", "high"), **({"input_kind": settings.to_json()} if settings else {})))
     pump.start()
     for day, gain in enumerate((1, 1, 0.05)):
         (folder := tmp_path / str(day)).mkdir()

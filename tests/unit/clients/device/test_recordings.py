@@ -18,8 +18,7 @@ from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.contracts import LABEL_COLUMN, SiteData
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import SiteData
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
 from edgetrain.inputs.logs.spec import LOGS
@@ -43,7 +42,7 @@ def matrices(monkeypatch):
 
 
 def describe_task(settings):
-    return spec_for(settings.shape, ("low", "high"), **{INPUT_KIND: settings.to_json(), LABEL_COLUMN: "state"})
+    return spec_for(settings.shape, ("low", "high"), input_kind=settings.to_json(), label_column="state")
 
 
 def roll_out(cloud, version, settings):

@@ -21,9 +21,8 @@ from edgetrain.clients.shared.data import choose_division, divide_site_examples,
 from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.side_record import forget_training, read_record
 from edgetrain.clients.site.describing import columns_of
-from edgetrain.contracts import LABEL_COLUMN, SOURCES, TABLE_COLUMNS, SiteData, TensorSpec
+from edgetrain.contracts import SOURCES, InputSpec, SiteData, TensorSpec
 from edgetrain.contracts.sites.divisions import UnrecordedTraining
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import TicketDeclined, UsageError
 from edgetrain.inputs.audio.spec import Sound
@@ -90,7 +89,7 @@ def write_table(path, numbers, names="abck", **further):
 def describe(*columns):
     encoding = Columns(*(Number(one) if isinstance(one, str) else one for one in columns))
     spec = spec_of(edited(CLASSES, x=TensorSpec(name="x", shape=(encoding.width,))))
-    return spec.model_copy(update={"preprocessing": {TABLE_COLUMNS: encoding.to_json(), LABEL_COLUMN: "label"}})
+    return spec.model_copy(update={"input_spec": InputSpec(columns=encoding.to_json(), label_column="label")})
 
 
 def sides(examples):
@@ -361,7 +360,7 @@ def test_a_devices_images_keep_the_sides_that_their_pixels_gave_them(tmp_path):
 
 
 def describe_input(settings, **changes):
-    preprocessing = {INPUT_KIND: settings.to_json(), LABEL_COLUMN: "state"}
+    input_spec = InputSpec(kind=settings.to_json(), label_column="state")
     spec = spec_of(edited(CLASSES, x=TensorSpec(name="x", shape=settings.shape)))
     return spec.model_copy(update={"preprocessing": preprocessing, **changes})
 
@@ -395,7 +394,7 @@ def test_a_forecast_is_not_tested_on_a_period_that_has_trained(owner):
     def describe_forecast(length):
         settings = Windows(channels=("ax",), rate=1, length=length, hop=1, ahead=3)
         spec = describe_input(settings, kind="regression", labels=("ax",), y=(TensorSpec(name="y", shape=(1,)),))
-        return spec.model_copy(update={"preprocessing": {INPUT_KIND: settings.to_json()}})
+        return spec.model_copy(update={"input_spec": InputSpec(kind=settings.to_json())})
 
     before, again = (owner.train(describe_forecast(10)) for _ in range(2))
     after = owner.train(describe_forecast(24), test_share=0.5)

@@ -9,8 +9,7 @@ from edgetrain.cli.display.site_log import show_log
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.rules import charge_work
 from edgetrain.clients.site.serving import work_once
-from edgetrain.contracts import Spent
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, Spent
 from edgetrain.errors import ApiUnavailable, WorkRefused
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.inputs import Windows
@@ -191,6 +190,6 @@ def test_a_budget_refuses_windows_that_overlap_whatever_the_operator_has_checked
     run = read_run_record(north.operator.stores.runs, RUN)
     terms = make_round_terms(run, north.operator.cohort_record())
     windows = Windows(channels=("ax",), rate=3, length=8, hop=hop)
-    spec = SPEC.model_copy(update={"preprocessing": {INPUT_KIND: windows.to_json()}})
+    spec = SPEC.model_copy(update={"input_spec": InputSpec(kind=windows.to_json())})
     with pytest.raises(WorkRefused, match="its windows overlap") if is_refused else nullcontext():
         charge_work(north.policy, Spent(), "2027-01-01", "toy", (terms, spec))

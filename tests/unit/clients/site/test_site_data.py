@@ -12,8 +12,7 @@ from safetensors.numpy import load
 
 from edgetrain import limits
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.contracts import SiteData, TensorSpec
-from edgetrain.contracts.tasks import TABLE_COLUMNS
+from edgetrain.contracts import InputSpec, SiteData, TensorSpec
 from edgetrain.datasets import class_layout
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
@@ -150,7 +149,7 @@ def test_the_owner_decides_the_order_of_dates(tmp_path, order, month):
     box_sets.write_files(tmp_path, {f"{name}/a.csv": f"day,label\n{day},low\n" for name, day in days.items()})
     columns = Columns(Date("day", ["weekday", "year"]))
     spec = spec_of(
-        edited(preprocessing={TABLE_COLUMNS: columns.to_json()}, x=TensorSpec(name="x", shape=(columns.width,)))
+        edited(input_spec=InputSpec(columns=columns.to_json()), x=TensorSpec(name="x", shape=(columns.width,)))
     )
     own = read_examples(tmp_path / "own", spec, "north", SiteData(date_order=order, test_share=0))
     np.testing.assert_array_equal(own.x, read_examples(tmp_path / "iso", spec, "north", SiteData(test_share=0)).x)

@@ -7,8 +7,7 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
-from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.datasets.audio.augmenting import add_copies
 from edgetrain.datasets.audio.propose import propose_task
 from edgetrain.datasets.audio.source import SoundFolders
@@ -32,7 +31,7 @@ TASK = SimpleNamespace(
     y=(TensorSpec(name="y", shape=()),),
     x_range=None,
     output_heads=(),
-    preprocessing={INPUT_KIND: Sound(copies=2).to_json()},
+    input_spec=InputSpec(kind=Sound(copies=2).to_json()),
 )
 
 

@@ -8,8 +8,7 @@ import pytest
 import soundfile
 from PIL import Image, ImageDraw, ImageEnhance
 
-from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.datasets.boxes.images import ImageSource, open_box_source
 from edgetrain.datasets.boxes.yolo import YoloFolder
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, StableHoldOut
@@ -235,7 +234,7 @@ def test_a_detector_trains_on_the_only_clip_of_a_class(tmp_path):
 
 def task_of(kind):
     task = edited(CLASSES, x=TensorSpec(name="x", shape=kind.shape))
-    return task.changed(preprocessing={INPUT_KIND: kind.to_json()})
+    return task.changed(input_spec=InputSpec(kind=kind.to_json()))
 
 
 def write_sound(path, samples):

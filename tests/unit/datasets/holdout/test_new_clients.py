@@ -5,9 +5,8 @@ import pandas as pd
 import pytest
 import soundfile
 
-from edgetrain.contracts import TaskOrigin, TensorSpec
+from edgetrain.contracts import InputSpec, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import Linear
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.holdout import new_clients
 from edgetrain.datasets.holdout.new_clients import draw_test_clients
 from edgetrain.datasets.options import DataOptions
@@ -40,7 +39,7 @@ def store(request, tmp_path):
                 (folder := tmp_path / f"c{client}" / label).mkdir(parents=True, exist_ok=True)
                 soundfile.write(folder / f"{number}.wav", x[number], kind.rate)
         task = edited(tuple("pqrst"), x=TensorSpec(name="x", shape=kind.shape))
-        task = task.changed(preprocessing={INPUT_KIND: kind.to_json()}, task_origin=origin, learner=learner)
+        task = task.changed(input_spec=InputSpec(kind=kind.to_json()), task_origin=origin, learner=learner)
         index = store_clients(federation, task, DataOptions(**{request.param: tmp_path}, **options).data(task, 0))
         make_current(federation.data, index)
         return index

@@ -5,8 +5,7 @@ import pandas as pd
 import pytest
 import soundfile
 
-from edgetrain.contracts import TaskOrigin, TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TaskOrigin, TensorSpec
 from edgetrain.datasets.options import DataOptions
 from edgetrain.federated import weights
 from edgetrain.inputs import Sound, Windows
@@ -32,7 +31,7 @@ class Imports:
     def add(self, kind, seed=0, **options):
         """Return what earlier models know of a further import's test set, and the rows or files that it has."""
         task = edited(("p", "q"), x=TensorSpec(name="x", shape=kind.shape))
-        task = task.changed(preprocessing={INPUT_KIND: kind.to_json()}, task_origin=self.origin)
+        task = task.changed(input_spec=InputSpec(kind=kind.to_json()), task_origin=self.origin)
         options["audio" if kind.kind == "audio" else "csv"] = self.folder
         index = import_clients(self.federation, task, DataOptions(**options).data(task, seed), seed=seed)
         sides = find_sides(self.federation.data, index, self.history.known, is_trained=True)

@@ -4,8 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
-from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import ClientSettings, InputSpec, TaskSpec, TensorSpec
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, TRAINING, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
 from edgetrain.datasets.one_client import make_reader_task
@@ -38,7 +37,7 @@ def open_logs(folder, hold_out=NO_TEST, labels=("sit", "walk"), given=None, **op
         kind="classification" if has_classes else "regression",
         loss="softmax_cross_entropy" if has_classes else "mean_squared_error",
         client=ClientSettings(),
-        preprocessing={INPUT_KIND: SETTINGS.to_json()},
+        input_spec=InputSpec(kind=SETTINGS.to_json()),
     )
     tables = TableOptions(**options)
     chosen = FolderOptions(

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from edgetrain.contracts import TensorSpec
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.files import TableOptions, Tables
@@ -50,7 +50,7 @@ def patient(number):
 def list_notes(frames):
     tables = Tables({f"p{at}": frame for at, frame in enumerate(frames)}, TableOptions())
     survey = survey_tables(tables)
-    encoding = {"columns": survey.columns, "preprocessing": {"table_columns": survey.columns.to_json()}}
+    encoding = {"columns": survey.columns, "input_spec": InputSpec(columns=survey.columns.to_json())}
     task = edited(survey.classes, x=TensorSpec(name="x", shape=(survey.columns.width,)), x_range=None, **encoding)
     source = TableSource(task, tables, choose_hold_out(DataOptions(), 0))
     list(source)

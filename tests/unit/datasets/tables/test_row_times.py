@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.contracts import TABLE_COLUMNS, SiteData, TensorSpec
+from edgetrain.contracts import InputSpec, SiteData, TensorSpec
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -22,7 +22,7 @@ LOAD = SPEC.model_copy(
         "labels": ("load",),
         "x": TensorSpec(name="x", shape=(1,)),
         "y": (TensorSpec(name="y", shape=(1,)),),
-        "preprocessing": {TABLE_COLUMNS: Columns(Number("heat")).to_json()},
+        "input_spec": InputSpec(columns=Columns(Number("heat")).to_json()),
     }
 )
 TASK = make_reader_task(LOAD)

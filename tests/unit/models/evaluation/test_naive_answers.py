@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from sklearn import metrics as sk
 
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
+from edgetrain.contracts import InputSpec, Manifest, TensorSpec
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -31,7 +31,7 @@ def judge(answers, metric="mae", *, more_columns=(), rows=slice(None), truth=TRU
         "labels": ("load",),
         "metrics": (metric,),
         "x": TensorSpec(name="x", shape=(columns.width,)),
-        "preprocessing": {TABLE_COLUMNS: columns.to_json()},
+        "input_spec": InputSpec(columns=columns.to_json()),
     }
     score = sk.mean_absolute_error if metric == "mae" else sk.r2_score
     metrics = {metric: score(truth[rows], answers[rows])}

@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.cli import confirming
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
+from edgetrain.contracts import InputSpec, Manifest, TensorSpec
 from edgetrain.errors import UsageError
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about
 from edgetrain.models.evaluation.interface_changes import describe_change
@@ -30,7 +30,7 @@ LIVE = Manifest(task="toy", version=1, created_at="", files=(), metrics={"accura
 def make_spec(*columns, labels="ab", shape=None):
     table = Columns(*columns or (HEAT, LINE))
     x = TensorSpec(name="x", shape=shape or (table.width,))
-    known = {} if shape else {TABLE_COLUMNS: table.to_json()}
+    known = {} if shape else InputSpec(columns=table.to_json())
     return SPEC.model_copy(
         update={"x": x, "labels": tuple(labels), "preprocessing": known, "metrics": ("accuracy", "recall")}
     )

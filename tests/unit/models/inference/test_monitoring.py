@@ -8,7 +8,6 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys, limits
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_differences
 from edgetrain.inputs import Images, Sound, Windows
@@ -286,7 +285,7 @@ def test_summaries_computed_by_hand(settings, example, expected):
 def test_a_channel_in_another_unit_gets_a_note(load):
     settings = Windows(channels=("bar", "rpm"), rate=1, length=8, hop=8)
     test = np.random.default_rng(1).normal(5, 1, (100, 8, 2))
-    predictor = load(spec_for((8, 2), ("a", "b"), **{INPUT_KIND: settings.to_json()}), test)
+    predictor = load(spec_for((8, 2), ("a", "b"), input_kind=settings.to_json()), test)
     rows = "".join(f"{at},{bar + 60 * (at > 7)},{rpm}\n" for at, (bar, rpm) in enumerate(test[:3].reshape(-1, 2)))
     found = ask(predictor, "time,bar,rpm\n" + rows).outliers
     assert [(one.name, one.first, one.rows) for one in found] == [

@@ -6,8 +6,7 @@ from scipy.stats import ttest_rel
 from sklearn import linear_model
 from sklearn.model_selection import LeaveOneGroupOut, cross_val_predict
 
-from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, InputSpec
 from edgetrain.inputs.audio.spec import Sound
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.models.personal.choosing import SOURCE_ERROR_SHARE, Judge
@@ -89,7 +88,7 @@ def test_held_out_examples_of_a_source_that_trains_show_no_gain(layer):
 @pytest.mark.parametrize("kind", [None, Sound(copies=2), Windows(channels=("a",), rate=1, length=8, hop=2)])
 def test_no_split_divides_a_source(layer, kind):
     program, _ = layer
-    spec = program.spec.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()} if kind else {}})
+    spec = program.spec.model_copy(update={"input_spec": InputSpec(kind=kind.to_json()) if kind else {}})
     sources = np.random.default_rng(0).permutation(13).repeat(9)
     splits = split_examples(spec, add_sources(draw(program, len(sources), 0), sources))
     assert len(splits) >= 3

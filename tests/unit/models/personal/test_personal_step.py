@@ -6,9 +6,8 @@ import numpy as np
 import pytest
 from sklearn.metrics import balanced_accuracy_score, mean_absolute_error
 
-from edgetrain.contracts import SAMPLE_WEIGHT, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, InputSpec, TensorSpec
 from edgetrain.contracts.learners import RescaledLinear
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.logs.labelled import cut_labelled
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.learners.linear.relative import compute_forecast
@@ -226,7 +225,7 @@ def test_a_copy_with_a_weight_replaces_one_without(trees):
 @pytest.mark.parametrize(("hop", "shift"), [(16, 0), (16, 5), (32, 16), (32, 27), (8, 3)])
 def test_windows_of_overlapping_exports_count_once(trees, hop, shift):
     kind = Windows(channels=("a", "b"), rate=50, length=32, hop=hop)
-    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()}})
+    spec = trees[0].spec.model_copy(update={"input_spec": InputSpec(kind=kind.to_json())})
     log = np.random.default_rng(0).normal(size=(3200, 2)).round(2)
     log[400:440] = log[2800:2840] = 0  # an idle machine repeats itself
 
@@ -246,7 +245,7 @@ def test_windows_of_overlapping_exports_count_once(trees, hop, shift):
 
 
 def test_a_repeated_sound_goes_with_its_noisy_versions(trees):
-    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: Sound(copies=2).to_json()}})
+    spec = trees[0].spec.model_copy(update={"input_spec": InputSpec(kind=Sound(copies=2).to_json())})
     sounds = draw(trees[0], 60, 0).select(np.r_[0:3, 0, 4:60])
     found = drop_copies(spec, sounds, sounds.select(slice(0))).training
     assert np.array_equal(found.x, sounds.x[np.r_[0:3, 6:60]])
@@ -340,14 +339,14 @@ def test_detectors_and_wrong_labels_are_refused(trees):
 @pytest.mark.parametrize(("ahead", "apart"), [(0, 4), (6, 3)])
 def test_a_log_is_tested_on_later_stretches_that_overlap_no_training(trees, ahead, apart):
     kind = Windows(channels=("a",), rate=1, length=8, hop=2, ahead=ahead)
-    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()}})
+    spec = trees[0].spec.model_copy(update={"input_spec": InputSpec(kind=kind.to_json())})
     splits = split_examples(spec, draw(trees[0], 100, 0))
     assert np.concatenate([one.tested for one in splits]).tolist() == [*range(40, 100)]
     assert [one.tested.min() - one.trained.max() for one in splits] == [apart] * 3
 
 
 def test_no_copy_of_a_tested_sound_trains(trees):
-    spec = trees[0].spec.model_copy(update={"preprocessing": {INPUT_KIND: Sound(copies=2).to_json()}})
+    spec = trees[0].spec.model_copy(update={"input_spec": InputSpec(kind=Sound(copies=2).to_json())})
     splits = split_examples(spec, draw(trees[0], 60, 0))
     assert sorted(np.concatenate([one.tested for one in splits])) == [*range(0, 60, 3)]
     assert not any(np.isin(one.trained // 3, one.tested // 3).any() for one in splits)

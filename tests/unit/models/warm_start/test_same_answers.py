@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 from keras import layers
 
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec, TensorSpec
+from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.models.warm_start.carry import Carry, plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
@@ -102,7 +102,7 @@ def draw_table_model(rng, kind, widths, gaps):
     members = [layers.Normalization(mean=columns.means, variance=columns.variances)]
     members += [*(layers.Dense(width, activation="relu") for width in widths), layers.Dense(len(labels))]
     members += [layers.Rescaling(*scale(100)[::-1])] * (kind == "regression")
-    return Version(labels, (columns.width,), *members, kind=kind, **{TABLE_COLUMNS: columns.to_json()}), columns
+    return Version(labels, (columns.width,), *members, kind=kind, table_columns=columns.to_json()), columns
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -163,7 +163,7 @@ def test_named_inputs():
         inputs = {name: keras.Input((1,), name=name) for name in names}
         answer = layers.Dense(2)(layers.Concatenate()([inputs[name] for name in joined]))
         model = adapt_to_examples(keras.Model([*inputs.values()], answer), TensorSpec(name="x", shape=(len(names),)))
-        return Version("ab", None, model, **{INPUT_NAMES: [*names]})
+        return Version("ab", None, model, input_names=[*names])
 
     assert_same(version("pqr", "qrp"), version("srqp", "prsq"), X[:, :3], X[:, ::-1])
 
@@ -175,7 +175,7 @@ def test_named_inputs():
 def test_other_first_layers(first, loss):
     def version(labels, names, x):
         members = first(x), layers.Dense(5, activation="tanh"), layers.Dense(len(labels))
-        return Version(labels, x.shape[1:], *members, loss=loss, **{INPUT_NAMES: [*names]})
+        return Version(labels, x.shape[1:], *members, loss=loss, input_names=[*names])
 
     assert_same(version("ab", "pqr", X[:4, :3]), version("cba", "srqp", X[:, ::-1]), X[:, :3], X[:, ::-1])
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import TABLE_COLUMNS, RunRecord, TaskSpec
+from edgetrain.contracts import InputSpec, RunRecord, TaskSpec
 from edgetrain.federated.weights import decode
 from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
@@ -33,7 +33,7 @@ def trainer(labels="abc", names="pq", hidden=5, mean=0.0, **more):
         "labels": [*labels],
         "weights": [{"name": name, "shape": shape} for name, shape in shapes.items()],
         "x": {"name": "x", "shape": [len(names)]},
-        "preprocessing": {TABLE_COLUMNS: Columns(*(Number(name, mean) for name in names)).to_json()},
+        "input_spec": InputSpec(columns=Columns(*(Number(name, mean) for name in names)).to_json()),
         "trainer": {"file": "t.py", "code": "0" * 64},
     }
     return TaskSpec.model_validate(SPEC.model_dump() | own | more)

@@ -7,7 +7,14 @@ import pytest
 from keras import Input, Sequential, layers
 from scipy.special import softmax
 
-from edgetrain.contracts import SAMPLE_WEIGHT, TABLE_COLUMNS, ClientSettings, ExamplePrivacy, LabelScale, TensorSpec
+from edgetrain.contracts import (
+    SAMPLE_WEIGHT,
+    ClientSettings,
+    ExamplePrivacy,
+    InputSpec,
+    LabelScale,
+    TensorSpec,
+)
 from edgetrain.models.runtime import private_steps
 from edgetrain.models.runtime.label_free import MAX_ERROR, add_clip_norms, has_surprising_labels
 from edgetrain.models.runtime.native.engine import NativeEngine
@@ -180,7 +187,7 @@ def test_a_numbers_term_grows_in_proportion_to_its_error_up_to_the_largest(engin
 
 def test_a_tables_long_tail_counts_in_full_up_to_a_larger_error():
     program, weights = make_program("number", "native")
-    spec = program.spec.model_copy(update={"preprocessing": {TABLE_COLUMNS: {"columns": []}}})
+    spec = program.spec.model_copy(update={"input_spec": InputSpec(columns={"columns": []})})
     x = np.float32([[1, 2, -1]])
     labels = program.infer(weights, x) + np.array([1, 9, 30])[:, None, None] * spec.label_scale.deviation
     terms = [sum_gradients(program._engine, spec, weights, x, {"y": np.float32(one)}) for one in labels]
