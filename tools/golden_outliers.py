@@ -4,7 +4,6 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.contracts.tasks import INPUT_KIND, TABLE_COLUMNS
 from edgetrain.inputs import Images, Sound, Windows
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
 from edgetrain.models.inference.counting import Monitor
@@ -22,12 +21,12 @@ COLUMNS: Final = Columns(
     Number("filled", 5),
 )
 INPUTS: Final[list[tuple[tuple[int, ...], dict[str, Any]]]] = [
-    ((COLUMNS.width,), {TABLE_COLUMNS: COLUMNS.to_json()}),
+    ((COLUMNS.width,), {"table_columns": COLUMNS.to_json()}),
     ((12,), {}),
     ((65,), {}),
-    ((8, 3), {INPUT_KIND: Windows(channels=("aX", "b", "aY"), rate=1, length=8, hop=8).to_json()}),
-    ((16,), {INPUT_KIND: Sound().to_json()}),
-    ((3, 5, 3), {INPUT_KIND: Images().to_json()}),
+    ((8, 3), {"input_kind": Windows(channels=("aX", "b", "aY"), rate=1, length=8, hop=8).to_json()}),
+    ((16,), {"input_kind": Sound().to_json()}),
+    ((3, 5, 3), {"input_kind": Images().to_json()}),
     ((1, 70, 1), {}),
 ]
 
@@ -39,12 +38,12 @@ def list_outlier_cases() -> list[Case]:
     """
     cases = []
     rng = np.random.default_rng(0)
-    for shape, preprocessing in INPUTS:
-        spec = spec_of(shape, "ab", **preprocessing)
+    for shape, of_input in INPUTS:
+        spec = spec_of(shape, "ab", **of_input)
         test = rng.integers(10, 20, (50, *shape))
         x = np.stack([9 * test[0] - 120, test[1], np.ones(shape, int), np.zeros(shape, int), test[2] + 14])
         interface = describe_interface(spec)
-        columns = COLUMNS if TABLE_COLUMNS in preprocessing else None
+        columns = COLUMNS if "table_columns" in of_input else None
         for reference in (build_reference(spec, test, None), None)[: 2 if columns else 1]:
             monitor = Monitor(interface, columns, reference)
             values = monitor.meter.measure(x)

@@ -14,7 +14,7 @@ import numpy as np
 
 from edgetrain.common.decisions import decide_classes
 from edgetrain.common.text.answers import EVERY
-from edgetrain.contracts import ClientSettings, Kind, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, InputSpec, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
@@ -128,9 +128,12 @@ def spec_of(
     labels: Sequence[str],
     kind: Kind = "classification",
     steps: tuple[int, ...] = (),
-    **more: Any,
+    *,
+    table_columns: dict[str, Any] | None = None,
+    input_kind: dict[str, Any] | None = None,
+    x_range: Any = None,
 ) -> TaskSpec:
-    """Return the `task.json` of a model that is only used. `more` is its `preprocessing`."""
+    """Return the `task.json` of a model that is only used."""
     y = TensorSpec(name="y", shape=steps if kind == "classification" else (len(labels),))
     return TaskSpec(
         task="golden",
@@ -144,7 +147,7 @@ def spec_of(
         loss="own",
         client=ClientSettings(),
         kind=kind,
-        preprocessing=more,
+        input_spec=InputSpec(columns=table_columns, kind=input_kind, range=x_range),
     )
 
 

@@ -9,7 +9,6 @@ import tensorflow as tf
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.inputs import Sound, Windows
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number
 from edgetrain.models.inference.made_up_inputs import make_self_test
@@ -34,9 +33,9 @@ def write(folder: Path = FOLDER) -> None:
         Date("Serviced", ["weekday", "year"], mean=24.0, day_first=True),
     )
     pumps = spec_of((columns.width,), ("fine", "<b>worn</b>", "=broken"), table_columns=columns.to_json())
-    of_logs: dict[str, Any] = {INPUT_KIND: LOG.to_json()}
-    of_meter: dict[str, Any] = {INPUT_KIND: METER.to_json()}
-    of_sound: dict[str, Any] = {INPUT_KIND: SOUND.to_json()}
+    of_logs: dict[str, Any] = {"input_kind": LOG.to_json()}
+    of_meter: dict[str, Any] = {"input_kind": METER.to_json()}
+    of_sound: dict[str, Any] = {"input_kind": SOUND.to_json()}
     for task, title, spec, scale in (
         ("pumps", "Failures of pumps", pumps, 0.02),
         ("activity", "What a person does", spec_of((12, 2), ("walk", "sit", "climb"), steps=(12,)), 1.0),

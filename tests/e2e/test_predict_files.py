@@ -10,7 +10,6 @@ from playwright.sync_api import expect
 
 import edgetrain
 from edgetrain import keys, limits
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from tests.helpers.browser.interruptions import at_every_step, cut_network, reload
@@ -131,7 +130,7 @@ def test_a_meter_with_unix_times_shows_dates_and_its_change(phone, tmp_path):
 def test_a_monthly_forecast_is_described_in_months(site, phone):
     files = {file.name: file.read_bytes() for file in (VERSIONS / "usage").iterdir()}
     spec = json.loads(files[keys.SPEC_FILE])
-    spec["preprocessing"][INPUT_KIND] |= {"rate": 1 / 2_629_746, "steps": "months", "version": 2}
+    spec["input_spec"]["kind"] |= {"rate": 1 / 2_629_746, "steps": "months", "version": 2}
     with serving(site, {"monthly": files | {keys.SPEC_FILE: json.dumps(spec).encode()}}):
         words = "at least 2 years, in steps of 1 month. From then on, each row gets a forecast of kwh 2 months ahead."
         expect(phone("monthly").page.get_by_text(words)).to_be_visible()

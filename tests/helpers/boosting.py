@@ -28,7 +28,7 @@ def make_spec(columns: Columns | int, kind: str = "regression", labels: int = 1,
         labels=tuple(map(str, range(labels))),
         loss="softmax_cross_entropy" if kind == "classification" else "mean_squared_error",
         client=ClientSettings(epochs=1, batch_size=1, learning_rate=1),
-        preprocessing={} if isinstance(columns, int) else InputSpec(columns=columns.to_json()),
+        input_spec=InputSpec() if isinstance(columns, int) else InputSpec(columns=columns.to_json()),
         kind=kind,
         class_weight=class_weight,
     )

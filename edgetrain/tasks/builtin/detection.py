@@ -87,8 +87,7 @@ class Detection(Task):
         """
         raise UsageError(
             f"task {self.name} has no data of its own: give pictures with `--coco`, `--voc` or `--yolo`, "
-            "a public set with "
-            "`--dataset bccd`, or generate some with `--generate N`"
+            "a public set with `--dataset bccd`, or generate some with `--generate N`"
         )
 
     def _network(self, widths: tuple[int, int, int]) -> "keras.Model":

@@ -53,8 +53,7 @@ class Femnist(Task):
 
         With LEAF's encoding all units are driven by the white background, and the zero padding around the picture looks
         like ink, so that the network learned next to nothing in the first rounds. Weights before a relu are initialised
-        as in K. He, X. Zhang, S. Ren, J.
-        Sun, "Delving Deep into Rectifiers" (ICCV 2015).
+        as in K. He, X. Zhang, S. Ren, J. Sun, "Delving Deep into Rectifiers" (ICCV 2015).
         """
         from keras import Sequential, layers
 

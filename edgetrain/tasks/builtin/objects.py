@@ -119,8 +119,7 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
 
 
 def first_model_archive() -> bytes:
-    """Return `pretrained_files` as a `model.tar.gz`, with reproducible bytes, which SageMaker unpacks below
-    /opt/ml/model.
+    """Return `pretrained_files` as a reproducible `model.tar.gz`, which SageMaker unpacks below /opt/ml/model.
 
     Raises:
         PackageMissing: see `pretrained_files`.

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, InputSpec, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.models.inference import made_up_inputs, predictor
 from edgetrain.tables import Category, Columns, Number
@@ -40,7 +40,11 @@ def use_matrices(monkeypatch):
         monkeypatch.setattr(module, "FrozenModel", MatrixModel)
 
 
-def spec_for(shape, labels, kind="classification", steps=(), **preprocessing):
+def input_spec_of(table_columns=None, input_kind=None, input_names=(), x_range=None, **others):
+    return InputSpec(columns=table_columns, kind=input_kind, names=input_names, range=x_range, **others)
+
+
+def spec_for(shape, labels, kind="classification", steps=(), **of_input):
     y = TensorSpec(name="y", shape=steps if kind == "classification" else (len(labels),))
     return TaskSpec(
         task="pumps",
@@ -54,7 +58,7 @@ def spec_for(shape, labels, kind="classification", steps=(), **preprocessing):
         loss="own",
         client=ClientSettings(),
         kind=kind,
-        preprocessing=preprocessing,
+        input_spec=input_spec_of(**of_input),
     )
 
 

@@ -52,12 +52,12 @@ def build_model():
 
 
 @cache
-def files(**preprocessing) -> dict[str, bytes]:
+def files(**fields) -> dict[str, bytes]:
     """Return the files of a version."""
     from edgetrain.tasks.compiler.freezing import freeze
 
     model = build_model()
-    spec = spec_of(model).model_copy(update={"preprocessing": preprocessing})
+    spec = spec_of(model).model_copy(update=fields)
     return {
         keys.MODEL_FILE: freeze(model, spec).program,
         keys.SPEC_FILE: spec.model_dump_json().encode(),

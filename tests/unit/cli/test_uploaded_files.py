@@ -3,7 +3,6 @@ cells named them.
 """
 
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,12 +11,11 @@ from edgetrain import keys
 from edgetrain.common.archives import pack, read_members
 from edgetrain.errors import ExtraMissing
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.tasks.programs import current_program, use_program, with_names
+from edgetrain.sdk.tasks.programs import current_program, use_program
 from edgetrain.sdk.tasks.stored_sources import list_stray_files, remove_stray_files
 from edgetrain.server.state.current_task import find_job_archive
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler import building
-from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.cli.outcome import Outcome
 from tests.helpers.fakes.federation import play
 from tests.helpers.fakes.stores import Failing
@@ -131,19 +129,6 @@ def test_a_task_of_an_earlier_release_keeps_its_program_if_it_cannot_be_built_he
     assert (outcome.code, "The run uses the existing program" in outcome.stderr) == (0, True)
 
 
-def test_a_program_that_sites_have_approved_is_not_given_the_columns_names(
-    federation: Federation, earlier_key: str
-) -> None:
-    task = task_of_file(FILE)
-    program = current_program(federation.models, "fans")
-    built = replace(building.load_or_build(task), program_id=program.program_id)
-    spec = built.spec.model_copy(update={"preprocessing": {}})  # as in a program from before programs had such names
-    earlier = replace(built, spec=spec)
-    assert with_names(federation.models, task, earlier, None) is earlier
-    Path("depth.txt").write_text("4")
-    assert with_names(federation.models, task, earlier, None).program_id != program.program_id
-
-
 def test_prune_lists_stray_files_and_removes_them_from_every_version(
     edgetrain_: Edgetrain, federation: Federation, earlier_key: str
 ) -> None:
@@ -153,7 +138,12 @@ def test_prune_lists_stray_files_and_removes_them_from_every_version(
     assert has_secret(federation)
     assert edgetrain_(*PRUNE, "--yes", "--json").document == preview | {"is_done": True}
     assert not has_secret(federation)
-    assert [*read_members(federation.models.get(earlier_key))] == ["entry.txt", "sources/depth.txt", "sources/fans.py"]
+    assert [*read_members(federation.models.get(earlier_key))] == [
+        "entry.txt",
+        "format.txt",
+        "sources/depth.txt",
+        "sources/fans.py",
+    ]
     assert edgetrain_(*PRUNE, "--dry-run", "--json").document["deleted"] == []
 
 

@@ -7,8 +7,7 @@ import pytest
 from tests.helpers.project import ROOT, tracked_files
 
 PRODUCT = ("edgetrain/", "lambdas/", "localcloud/", "stacks/", "training_jobs/", "web/src/")
-#: Sites approve the checksums of the built-in tasks' sources, so these keep their names.
-LEFT_OUT = ("edgetrain/tasks/builtin/", "localcloud/tests/")
+LEFT_OUT = ("localcloud/tests/",)
 #: The names to the left of an assignment to constants, in Python or TypeScript.
 CONSTANTS = re.compile(r"^ *(?:export )?(?:const )?\[?([A-Z_][A-Z0-9_, ]*)\]? ?[:=]", re.MULTILINE)
 OTHER_WORDS = {

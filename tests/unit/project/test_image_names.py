@@ -14,13 +14,11 @@ WITH_FIELDS = re.compile(
 #: Promised parameters and aliases.
 IN_ONE_FILE = {
     "edgetrain/cli/commands/models.py": "pictures",
-    "edgetrain/datasets/boxes/images.py": "PictureSource",
-    "edgetrain/inputs/images/decoding.py": "read_picture",
     "edgetrain/sdk/detection/boxes.py": "picture",
     "edgetrain/sdk/models/public.py": "pictures",
 }
-#: The sources of built-in tasks have stored checksums, and the layer's name is in a logical id.
-UNCHANGED = ("edgetrain/tasks/builtin/", "requirements/layer-pictures.")
+#: The layer's name is in a logical id.
+UNCHANGED = ("requirements/layer-pictures.",)
 DECLARED_IN_TYPESCRIPT = re.compile(r"(?:\b(?:const|let|function|class|interface|type) |#)(\w+)")
 
 

@@ -153,7 +153,6 @@ def test_each_assignment_has_a_line() -> None:
     found = [
         f"{path}:{line}"
         for path in sources
-        if not path.is_relative_to("edgetrain/tasks/builtin")  # sites approve the checksums of these sources
         for line in find_packed_assignments((ROOT / path).read_text(encoding="utf-8"))
     ]
     assert found == []

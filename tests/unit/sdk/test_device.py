@@ -21,9 +21,8 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.kept_apart import claim_for_training
 from edgetrain.common.reporter import Notes
-from edgetrain.contracts import LABEL_COLUMN, SiteData, TaskSpec, TensorSpec
+from edgetrain.contracts import SiteData, TaskSpec, TensorSpec
 from edgetrain.contracts.heads import Head
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import DeviceBusy, InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
@@ -43,11 +42,11 @@ ROW = {"heat": 1.125, "age": 2}
 
 def describe_table(*names, label="state"):
     columns = Columns(*map(Number, names)).to_json()
-    return spec_for((len(names),), CLASSES, table_columns=columns, **{LABEL_COLUMN: label})
+    return spec_for((len(names),), CLASSES, table_columns=columns, label_column=label)
 
 
 def describe_recording(settings):
-    return spec_for(settings.shape, CLASSES, **{INPUT_KIND: settings.to_json(), LABEL_COLUMN: "state"})
+    return spec_for(settings.shape, CLASSES, input_kind=settings.to_json(), label_column="state")
 
 
 def make_image(level):
@@ -230,7 +229,7 @@ LOOKALIKE_TASK = spec_for(
     (typed_rows.COLUMNS.width,),
     typed_rows.CLASSES,
     table_columns=typed_rows.COLUMNS.to_json(),
-    **{LABEL_COLUMN: "state"},
+    label_column="state",
 )
 
 
@@ -305,7 +304,7 @@ def test_labels_are_added_by_head(cloud, start, data):
 
 def test_a_number_is_not_read_with_the_marks_of_the_tasks_tables(cloud, start, data):
     columns = Columns(Number("heat", decimal=",", thousands="."), Number("age"))
-    spec = spec_for((2,), CLASSES, table_columns=columns.to_json(), **{LABEL_COLUMN: "state"})
+    spec = spec_for((2,), CLASSES, table_columns=columns.to_json(), label_column="state")
     roll_out(cloud, 1, spec)
     start().add(ROW, "low")
     assert read_examples(data, spec).x.tolist() == [[1.125, 2]]

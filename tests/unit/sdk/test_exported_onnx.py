@@ -11,7 +11,7 @@ import edgetrain
 from edgetrain import keys, limits
 from edgetrain.clients.device.offers import select_device_files
 from edgetrain.clients.device.own_model import OwnModel
-from edgetrain.contracts import ClientSettings, RunInput, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, InputSpec, RunInput, TaskSpec, TensorSpec
 from edgetrain.contracts.predictions import ImageInput
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import (
@@ -135,7 +135,7 @@ def test_token_ids_are_whole_numbers_that_the_embedding_has(tmp_path: Path) -> N
 
 def test_rows_are_encoded_by_the_tasks_columns(tmp_path: Path) -> None:
     columns = Columns(Number("p"), Number("q"), Number("r")).to_json()
-    predictor_of(tmp_path, spec_of(preprocessing={"table_columns": columns}), [1, 3], [LINEAR])
+    predictor_of(tmp_path, spec_of(input_spec=InputSpec(columns=columns)), [1, 3], [LINEAR])
     found = edgetrain.predict(tmp_path, [{"r": 3, "p": 1, "q": 2}])
     np.testing.assert_allclose(found.values[0], softmax(np.array([1, 2, 3]) @ KERNEL), atol=1e-6)
 

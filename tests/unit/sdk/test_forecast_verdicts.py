@@ -8,9 +8,8 @@ from edgetrain import keys
 from edgetrain.common.intervals import SKEW
 from edgetrain.common.reporter import SILENT
 from edgetrain.common.text.durations import MONTH
-from edgetrain.contracts import Manifest, TensorSpec
+from edgetrain.contracts import InputSpec, Manifest, TensorSpec
 from edgetrain.contracts.metrics import MAE, RMSE
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.from_options import choose_source
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.options import DataOptions
@@ -37,7 +36,7 @@ LOAD = SPEC.model_copy(
         "metrics": (MAE,),
         "x": TensorSpec(name="x", shape=WINDOWS.shape),
         "y": (TensorSpec(name="y", shape=(1,)),),
-        "preprocessing": {INPUT_KIND: WINDOWS.to_json()},
+        "input_spec": InputSpec(kind=WINDOWS.to_json()),
     }
 )
 HOURS = np.arange(1500)
@@ -89,7 +88,7 @@ def test_errors_that_look_alike_get_the_digits_that_tell_them_apart():
 def test_owners_send_the_errors_of_the_year_before_and_of_the_last_change(is_total):
     windows = Windows(channels=("kwh",), rate=1 / MONTH, length=48, hop=1, ahead=1, version=2, is_total=is_total)
     spec = LOAD.model_copy(
-        update={"x": TensorSpec(name="x", shape=windows.shape), "preprocessing": {INPUT_KIND: windows.to_json()}}
+        update={"x": TensorSpec(name="x", shape=windows.shape), "input_spec": InputSpec(kind=windows.to_json())}
     )
     series = pd.Series(READINGS[:200])
     x = np.lib.stride_tricks.sliding_window_view(READINGS[:199], 48)[..., None]
@@ -115,7 +114,7 @@ def test_a_stored_forecast_keeps_the_tally_of_earlier_clients_and_a_new_one_need
 def test_other_regressions_keep_the_tally_of_earlier_clients():
     windows = WINDOWS.model_copy(update={"ahead": 0})
     of_logs, of_arrays = (
-        LOAD.model_copy(update={"preprocessing": one}) for one in ({INPUT_KIND: windows.to_json()}, {})
+        LOAD.model_copy(update={"input_spec": one}) for one in (InputSpec(kind=windows.to_json()), InputSpec())
     )
     assert tally_size(of_logs) == tally_size(of_arrays) < tally_size(LOAD)
 

@@ -10,7 +10,6 @@ import edgetrain
 from edgetrain import DataOptions
 from edgetrain.contracts import SitePolicy
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import DataFileInvalid, InvalidRunInput
@@ -76,7 +75,7 @@ def test_a_number_that_changes_within_each_window_is_not_suggested_as_a_person(t
     log = {"time": rows / 10, "n": 1_000_001 + rows // rows_of_each, "a": np.sin(rows), "label": "sit"}
     pd.DataFrame(log).to_csv(tmp_path / "log.csv", index=False)
     windows = Windows(channels=("a",), rate=10, length=10, hop=10)
-    spec = spec_for(windows.shape, ("sit", "walk"), **{INPUT_KIND: windows.to_json()})
+    spec = spec_for(windows.shape, ("sit", "walk"), input_kind=windows.to_json())
     policy = SitePolicy.model_validate({"tasks": {spec.task: {}}})
     notes = " ".join(notes_on_people(policy, policy.tasks[spec.task], tmp_path, spec, None))
     assert ('person_column = "n"' in notes) == is_suggested

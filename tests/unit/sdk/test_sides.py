@@ -14,7 +14,7 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import TABLE_COLUMNS, Manifest, TaskOrigin, TensorSpec
+from edgetrain.contracts import InputSpec, Manifest, TaskOrigin, TensorSpec
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.from_options import choose_source, with_test_clients
@@ -367,7 +367,7 @@ def test_rows_are_recognised_after_the_task_gets_other_columns(federation, tmp_p
 
     columns = Columns(Number("n"), Number("gappy", 1.0), Category("kind", ["a", "b"]))
     train(federation, first := with_columns(columns))
-    spec = SPEC.model_copy(update={"preprocessing": {TABLE_COLUMNS: columns.to_json()}})
+    spec = SPEC.model_copy(update={"input_spec": InputSpec(columns=columns.to_json())})
     write_record(federation.models, keys.model_file(TASK.name, 1, keys.SPEC_FILE), spec)
     later = with_columns(Columns(Number("n"), Category("kind", ["b", "c", "a"]), Number("gappy", 2.0), Number("more")))
     assert sides(federation, later) == sides(federation, first)
@@ -382,7 +382,7 @@ def test_rows_of_few_categories_keep_their_sides_while_the_task_grows(federation
         task = TASK.changed(columns=columns, x=TensorSpec(name="x", shape=(columns.width,)))
         index = import_clients(federation, task, choose_source(DataOptions(csv=tmp_path), task, version, SILENT))
         train(federation, index, version)
-        spec = SPEC.model_copy(update={"preprocessing": {TABLE_COLUMNS: columns.to_json()}})
+        spec = SPEC.model_copy(update={"input_spec": InputSpec(columns=columns.to_json())})
         write_record(federation.models, keys.model_file(TASK.name, version, keys.SPEC_FILE), spec)
         tested.append(stored(federation, index.client_tests))
     assert sorted(tested[0].tolist()) == sorted(tested[1][:, :3].tolist())

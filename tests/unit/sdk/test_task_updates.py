@@ -74,7 +74,7 @@ def paste(advice):
 
 
 def spec_of(task):
-    fields = {name: getattr(task, name) for name in ("labels", "x", "y", "kind", "preprocessing")}
+    fields = {name: getattr(task, name) for name in ("labels", "x", "y", "kind", "input_spec")}
     return SPEC.model_copy(update=fields)
 
 

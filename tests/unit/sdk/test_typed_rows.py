@@ -11,7 +11,6 @@ import edgetrain
 from edgetrain.clients.device.inputs import Instances
 from edgetrain.clients.device.lines import Lines
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import LABEL_COLUMN
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body
@@ -94,7 +93,7 @@ def test_a_sample_keeps_a_class_that_only_its_last_row_has():
 
 def test_an_evaluation_counts_every_row(tmp_path, monkeypatch):
     monkeypatch.setattr("edgetrain.models.runtime.frozen.FrozenModel", MatrixModel)
-    spec = spec_for((COLUMNS.width,), CLASSES, table_columns=COLUMNS.to_json(), **{LABEL_COLUMN: "state"})
+    spec = spec_for((COLUMNS.width,), CLASSES, table_columns=COLUMNS.to_json(), label_column="state")
     classifier = write_version(tmp_path / "classifier", spec, np.zeros((COLUMNS.width, len(CLASSES))))
     frame = pd.DataFrame(EVERY_ROW, columns=NAMES)
     frame.to_parquet("rows.parquet")

@@ -1,21 +1,17 @@
 """Kernels that are stored as float16."""
 
-from dataclasses import replace
-
 import numpy as np
 import pytest
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.tasks.compiler.building import collect_notices, licence_files
 from edgetrain.tasks.compiler.built_programs import program_id_of
 from edgetrain.tasks.compiler.converting import Signature, program_of
-from edgetrain.tasks.compiler.half_precision import halve_kernels, is_program_of_0_5, shrink_file
+from edgetrain.tasks.compiler.half_precision import halve_kernels, shrink_file
 from edgetrain.tasks.copies import copy_of
 from edgetrain.tasks.pretrained.kernel_grids import round_to_grid
-from edgetrain.tasks.pretrained.table import BACKBONES, EFFICIENTNET, find_backbones
-from tests.helpers.linear import make_spec
+from edgetrain.tasks.pretrained.table import EFFICIENTNET, find_backbones
 
 pytestmark = pytest.mark.tensorflow
 
@@ -49,7 +45,6 @@ def test_a_kernel_on_a_grid_takes_a_byte_for_a_weight_and_computes_the_same(is_o
         rounded[-1, -1] = 0.25
     file = file_of(rounded.T.reshape(3, 3, 32, -1))
     assert len(shrink_file(file)) / rows.size == pytest.approx(size, abs=0.1)
-    assert len(shrink_file(file, keeps_bytes=True)) > 2 * rows.size
     np.testing.assert_array_equal(answer(shrink_file(file)), answer(file))
 
 
@@ -63,23 +58,17 @@ def test_other_kernels_are_not_rounded(kernel):
 def test_matrices_are_halved_too(shape):
     kernel = np.resize(KERNEL, shape).astype(np.float16).astype(np.float32)
     file = program_of({"first": Signature(lambda x: {"y": x @ kernel}, [TensorSpec(name="x", shape=X.shape)])})
-    assert shrink_file(file, keeps_bytes=True) is file
     assert len(halve_kernels(file)) < len(file) - kernel.nbytes // 2 + 1000
     np.testing.assert_allclose(answer(halve_kernels(file)), X @ kernel, atol=1e-4)
 
 
-@pytest.mark.parametrize(("name", "is_earlier"), [("efficientnet", True), ("later", False)])
-def test_only_programs_of_earlier_versions_keep_their_matrices(name, is_earlier, monkeypatch):
+def test_a_copy_of_a_backbone_keeps_its_mark_and_its_licence():
     from keras import Input, Sequential, layers
 
-    monkeypatch.setitem(BACKBONES, name, replace(EFFICIENTNET, name=name))
     backbone = Sequential([Input((2,)), layers.Dense(2), layers.ReLU()])
-    spec = make_spec(2, 2)
-    BACKBONES[name].mark(backbone)
-    assert hasattr(copy_of(backbone, (2,)), "licence") == (not is_earlier)
-    part = copy_of(Sequential([Input((2,)), backbone.layers[0]]), (2,))
-    assert (find_backbones(part), is_program_of_0_5(spec, part)) == ((name,), is_earlier)
-    assert not is_program_of_0_5(spec.model_copy(update={"preprocessing": {INPUT_KIND: {}}}), part)
+    EFFICIENTNET.mark(backbone)
+    assert copy_of(backbone, (2,)).licence == backbone.licence
+    assert find_backbones(copy_of(Sequential([Input((2,)), backbone.layers[0]]), (2,))) == (EFFICIENTNET.name,)
 
 
 @pytest.mark.parametrize(("repeats", "shrinks"), [(8, True), (1, False)], ids=["same shape", "it gives the shape"])

@@ -218,9 +218,9 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
     elif lack == "thresholds":
         spec["kind"] = "classification"
         spec["y"][0]["shape"] = []
-        spec["preprocessing"]["edgetrain_thresholds"] = [1 / (2 + at) for at in range(len(spec["labels"]))]
+        spec["thresholds"] = [1 / (2 + at) for at in range(len(spec["labels"]))]
     else:
-        spec["preprocessing"]["table_columns"] = Columns(Text("note", *spec["x"]["shape"])).to_json()
+        spec["input_spec"]["columns"] = Columns(Text("note", *spec["x"]["shape"])).to_json()
     files[keys.SPEC_FILE] = json.dumps(spec).encode()
     with monkeypatch.context() as earlier:
         earlier.setattr(api, header, {})

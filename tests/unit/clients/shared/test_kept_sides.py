@@ -362,7 +362,7 @@ def test_a_devices_images_keep_the_sides_that_their_pixels_gave_them(tmp_path):
 def describe_input(settings, **changes):
     input_spec = InputSpec(kind=settings.to_json(), label_column="state")
     spec = spec_of(edited(CLASSES, x=TensorSpec(name="x", shape=settings.shape)))
-    return spec.model_copy(update={"preprocessing": preprocessing, **changes})
+    return spec.model_copy(update={"input_spec": input_spec, **changes})
 
 
 def cover(x):

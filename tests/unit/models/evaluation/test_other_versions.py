@@ -30,9 +30,9 @@ LIVE = Manifest(task="toy", version=1, created_at="", files=(), metrics={"accura
 def make_spec(*columns, labels="ab", shape=None):
     table = Columns(*columns or (HEAT, LINE))
     x = TensorSpec(name="x", shape=shape or (table.width,))
-    known = {} if shape else InputSpec(columns=table.to_json())
+    known = InputSpec() if shape else InputSpec(columns=table.to_json())
     return SPEC.model_copy(
-        update={"x": x, "labels": tuple(labels), "preprocessing": known, "metrics": ("accuracy", "recall")}
+        update={"x": x, "labels": tuple(labels), "input_spec": known, "metrics": ("accuracy", "recall")}
     )
 
 

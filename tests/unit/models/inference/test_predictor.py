@@ -19,7 +19,7 @@ from edgetrain.models.inference.answers import parse_answers
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.models.inference.predictor import Predictor
-from edgetrain.models.inference.raw_inputs import make_from_arrays_entry
+from edgetrain.models.inference.raw_inputs import mark_arrays
 from edgetrain.models.inference.reading import read_body
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.tasks.builtin import objects
@@ -176,7 +176,7 @@ def test_images_are_scaled_as_in_training_also_with_16_bits(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("preprocessing", "takes"),
+    ("of_input", "takes"),
     [
         ({}, "pictures"),
         ({"x_range": [0, 255]}, "pictures"),
@@ -184,8 +184,8 @@ def test_images_are_scaled_as_in_training_also_with_16_bits(tmp_path):
         ({"from_arrays": True}, "arrays"),
     ],
 )
-def test_images_are_taken_only_if_the_scale_of_pixels_is_known(preprocessing, takes):
-    assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **preprocessing)).takes == takes
+def test_images_are_taken_only_if_the_scale_of_pixels_is_known(of_input, takes):
+    assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **of_input)).takes == takes
 
 
 @pytest.mark.parametrize("steps", [(), (50,)])
@@ -285,4 +285,4 @@ def test_an_import_of_arrays_is_recorded(kind, takes):
     index = DataIndex.without_data("pumps")
     if kind != "sites":
         index = index.model_copy(update={"dataset_id": "d1", "source": {"kind": kind}})
-    assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **make_from_arrays_entry(spec, index))).takes == takes
+    assert describe_interface(mark_arrays(spec, index)).takes == takes

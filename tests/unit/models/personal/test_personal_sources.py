@@ -88,7 +88,7 @@ def test_held_out_examples_of_a_source_that_trains_show_no_gain(layer):
 @pytest.mark.parametrize("kind", [None, Sound(copies=2), Windows(channels=("a",), rate=1, length=8, hop=2)])
 def test_no_split_divides_a_source(layer, kind):
     program, _ = layer
-    spec = program.spec.model_copy(update={"input_spec": InputSpec(kind=kind.to_json()) if kind else {}})
+    spec = program.spec.model_copy(update={"input_spec": InputSpec(kind=kind.to_json()) if kind else InputSpec()})
     sources = np.random.default_rng(0).permutation(13).repeat(9)
     splits = split_examples(spec, add_sources(draw(program, len(sources), 0), sources))
     assert len(splits) >= 3

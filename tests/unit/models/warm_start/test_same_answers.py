@@ -18,6 +18,7 @@ from edgetrain.tasks.compiler.frozen_prefix import halves_of
 from edgetrain.tasks.compiler.planning import plan_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights, statistics_of, weight_specs
 from edgetrain.tasks.models import adapt_to_examples
+from tests.helpers.fakes.predictors import input_spec_of
 
 pytestmark = pytest.mark.tensorflow
 LOSSES = {"classification": "softmax_cross_entropy", "multilabel": "binary_crossentropy"}
@@ -29,7 +30,7 @@ IMAGES = np.random.default_rng(1).uniform(0, 255, (3, 4, 4, 3)).astype(np.float3
 class Version:
     """A model with random weights, and its `task.json`. With the loss `own` it has no plan."""
 
-    def __init__(self, labels, shape, *members, kind="classification", loss=None, **preprocessing):
+    def __init__(self, labels, shape, *members, kind="classification", loss=None, **of_input):
         self.model = keras.Sequential([keras.Input(shape), *members]) if shape else members[0]
         self.variables = program_variables(self.model)
         self.halves = halves_of(self.model)
@@ -50,7 +51,7 @@ class Version:
             statistics=statistics_of(self.model),
             labels=[*labels],
             loss=loss or LOSSES[kind],
-            preprocessing=preprocessing,
+            input_spec=input_spec_of(**of_input),
             features=self.halves and self.halves.features,
         )
         if loss is None:

@@ -61,7 +61,7 @@ def test_a_trainer_gets_its_rows_and_columns_by_name():
         (trainer(hidden=2), trainer(names="qp", hidden=2), r"which weights read them \(0.weight"),
         (trainer(), trainer(mean=1.0), "deviation of p, q has changed.*copy the earlier values"),
         (trainer(), trainer(names="rs"), r"none of its inputs \(p, q\)"),
-        (trainer(preprocessing={}), trainer(names="pqr"), "inputs without names"),
+        (trainer(input_spec=InputSpec()), trainer(names="pqr"), "inputs without names"),
         (trainer(), trainer("ab", kind="regression"), "it is for classification"),
     ],
 )

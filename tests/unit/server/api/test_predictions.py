@@ -155,7 +155,7 @@ def test_an_earlier_page_of_the_web_app_gets_no_version_with_thresholds(pumps: A
 def test_a_description_names_the_columns_that_are_ignored_on_purpose(pumps: Api, tmp_path: Path) -> None:
     files = {path.name: path.read_bytes() for path in tmp_path.iterdir()}
     spec = json.loads(files["task.json"])
-    spec["preprocessing"]["table_columns"]["ignored"] = ["Id"]
+    spec["input_spec"]["columns"]["ignored"] = ["Id"]
     pumps.versions.publish("pumps", 3, files | {"task.json": json.dumps(spec).encode()})
     assert "ignored" not in pumps.get("/predictions/pumps").json
     pumps.versions.promote("pumps", 3)

@@ -17,7 +17,6 @@ import edgetrain
 from edgetrain import limits
 from edgetrain.cli.app import app
 from edgetrain.contracts import DataIndex
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Arrays, Sound, Windows
 from edgetrain.inputs.logs import encode, reader
@@ -52,7 +51,7 @@ def format_log(rows, names=("time", "Höhe", "b")):
 
 def make_spec(settings, **changes):
     settings = settings.model_copy(update=changes)
-    return spec_for(settings.shape, ("down", "up"), **{INPUT_KIND: settings.to_json()})
+    return spec_for(settings.shape, ("down", "up"), input_kind=settings.to_json())
 
 
 @pytest.fixture
@@ -209,8 +208,8 @@ def test_a_request_is_refused_with_its_cause(serve, monkeypatch, words):
 @pytest.mark.parametrize(
     ("shape", "known", "is_imported"),
     [
-        ((49, 10, 1), {INPUT_KIND: Arrays().to_json()}, False),
-        ((50, 3, 1), {INPUT_KIND: Arrays().to_json(), "x_range": [-2000, 2000]}, False),
+        ((49, 10, 1), {"input_kind": Arrays().to_json()}, False),
+        ((50, 3, 1), {"input_kind": Arrays().to_json(), "x_range": [-2000, 2000]}, False),
         ((50, 3, 1), {"x_range": [-2000, 2000]}, True),
     ],
 )

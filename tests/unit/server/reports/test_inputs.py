@@ -15,9 +15,11 @@ from edgetrain.tables import Category, Columns, Date, Number
 from tests.helpers.fakes.programs import SPEC
 
 
-def describe(example, **preprocessing):
+def describe(example, table_columns=None, **preprocessing):
     return describe_input(
-        example, DataIndex.without_data("toy"), SPEC.model_copy(update={"preprocessing": preprocessing})
+        example,
+        DataIndex.without_data("toy"),
+        SPEC.model_copy(update={"preprocessing": preprocessing}).with_input(columns=table_columns),
     )
 
 

@@ -6,9 +6,8 @@ import re
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import ClientSettings, DpSgd, LabelScale, RunRecord, TaskSpec, TensorSpec
+from edgetrain.contracts import ClientSettings, DpSgd, InputSpec, LabelScale, RunRecord, TaskSpec, TensorSpec
 from edgetrain.contracts.learners import Linear, RescaledLinear, Trees
-from edgetrain.contracts.tasks import INPUT_KIND, TABLE_COLUMNS
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.protocol.features import list_required_features
@@ -33,7 +32,7 @@ NUMBERS = SPEC.model_copy(
         "y": (TensorSpec(name="label", shape=(2,)),),
     }
 )
-RAW_COLUMNS = {TABLE_COLUMNS: Columns(*map(Number, "abc")).to_json()}
+RAW_COLUMNS = InputSpec(columns=Columns(*map(Number, "abc")).to_json())
 
 
 def check(federation, spec, **given):
@@ -42,7 +41,7 @@ def check(federation, spec, **given):
 
 
 def with_input(spec, settings):
-    return spec.model_copy(update={"preprocessing": {INPUT_KIND: settings.to_json()}})
+    return spec.model_copy(update={"input_spec": InputSpec(kind=settings.to_json())})
 
 
 @pytest.mark.parametrize(
@@ -159,7 +158,7 @@ def with_client(spec, **settings):
         (with_client(NUMBERS, learning_rate=1.5), {}, "labels are not standardised.*Nothing was spent.*rate 1.5"),
         (with_client(SPEC, label_free_from=1), {}, "has label_free_from in its client settings: remove it there"),
         (add_learner(NUMBERS, Linear()), {}, "size of its labels is unknown: add `label_scale"),
-        (LINEAR.model_copy(update={"preprocessing": RAW_COLUMNS}), {}, "columns in their own units"),
+        (LINEAR.model_copy(update={"input_spec": RAW_COLUMNS}), {}, "columns in their own units"),
         (LINEAR, {"rounds": 1}, "rounds is 1: expected more than the 1 .* without --rounds it takes 50"),
         (LINEAR, {"example_privacy": {"epsilon": 3, "scaling_rounds": 0}}, "expected at least 1"),
         (LINEAR, {"strategy": {"name": "median"}}, "centres and scales .* not possible with median"),

@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import (
-    INPUT_NAMES,
+    InputSpec,
     Manifest,
     PublishModelRequest,
     ReportedRound,
@@ -16,7 +16,6 @@ from edgetrain.contracts import (
     TaskOrigin,
 )
 from edgetrain.contracts.evaluations import OWN_TEST_SET
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import InvalidRunInput, ModelNotFound, RunInputDiffers
 from edgetrain.federated.weights import decode
 from edgetrain.inputs import Windows
@@ -97,9 +96,9 @@ def test_what_it_would_not_use_is_refused_by_name(trained, given, named):
 def test_a_version_that_is_missing_or_reads_its_inputs_differently_is_refused(trained):
     with pytest.raises(ModelNotFound):
         trained.start("measure", rounds=0, base_version=2)
-    named = SPEC.model_copy(update={"preprocessing": {INPUT_NAMES: ["a", "b", "c"]}})
+    named = SPEC.model_copy(update={"input_spec": InputSpec(names=["a", "b", "c"])})
     trained.stores.models.put(keys.model_file("toy", 1, keys.SPEC_FILE), named.model_dump_json().encode())
-    put_program(trained.stores, "p2", made=named.model_copy(update={"preprocessing": {INPUT_NAMES: ["b", "a", "d"]}}))
+    put_program(trained.stores, "p2", made=named.model_copy(update={"input_spec": InputSpec(names=["b", "a", "d"])}))
     with pytest.raises(InvalidRunInput, match=r"column c was removed.*--data"):
         trained.start("measure", **MEASURE)
 
@@ -148,7 +147,7 @@ def test_so_is_the_comparison_of_a_private_run_with_central_training_even_if_it_
 
 def test_devices_get_the_weights_in_the_new_order_or_else_the_versions_own_program(trained):
     def describe(columns):
-        return SPEC.model_copy(update={"preprocessing": {INPUT_NAMES: [*columns]}})
+        return SPEC.model_copy(update={"input_spec": InputSpec(names=[*columns])})
 
     def start(columns):
         put_program(trained.stores, columns, made=describe(columns))
@@ -182,7 +181,7 @@ def test_a_version_is_measured_by_its_own_thresholds_in_the_current_program(trai
 
 
 def test_a_version_is_measured_with_its_own_decoding_or_else_with_a_caveat(trained):
-    averaging = SPEC.model_copy(update={"preprocessing": {"average_boxes": True}})
+    averaging = SPEC.model_copy(update={"averages_boxes": True})
     put_program(trained.stores, "averaging", made=averaging)
 
     def start(name):
@@ -245,7 +244,7 @@ def test_another_word_or_number_is_no_version(federation, version):
 
 def test_after_another_hop_owners_measure_a_version_on_its_own_test_windows(trained):
     kinds = (Windows(channels=("a",), rate=4, length=8, hop=hop) for hop in (8, 4))
-    old, new = (SPEC.model_copy(update={"preprocessing": {INPUT_KIND: kind.to_json()}}) for kind in kinds)
+    old, new = (SPEC.model_copy(update={"input_spec": InputSpec(kind=kind.to_json())}) for kind in kinds)
     models = trained.stores.models
     models.put(keys.model_file("toy", 1, keys.SPEC_FILE), old.model_dump_json().encode())
     put_program(trained.stores, "p2", made=new)
@@ -265,7 +264,7 @@ def test_a_programs_notices_become_the_versions_licence(federation):
 
 def test_runs_and_versions_go_on_after_a_build_that_averages_boxes(trained):
     stores = trained.stores
-    put_program(stores, "averaging", made=SPEC.model_copy(update={"preprocessing": {"average_boxes": True}}))
+    put_program(stores, "averaging", made=SPEC.model_copy(update={"averages_boxes": True}))
     trained.start("next", base_version=1)
     following = read_run_record(stores.runs, "next")
     weights = stores.models.find(keys.model_file("toy", 1, keys.WEIGHTS_FILE))

@@ -7,8 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.cli.commands.plan import show as show_plan
 from edgetrain.cli.display.run_result import closing_words
-from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunRecord, TaskOrigin
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import ClientSettings, ExamplePrivacy, InputSpec, RunRecord, TaskOrigin
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.conditions import list_caveats, list_version_conditions
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
@@ -164,6 +163,6 @@ def test_the_report_says_that_one_window_is_protected(federation):
     published(federation, RUN, example_privacy=NOISY)
     facts = read_facts(federation.stores, RUN)
     windows = Windows(channels=("a",), rate=4, length=8, hop=8)
-    of_logs = replace(facts, spec=SPEC.model_copy(update={"preprocessing": {INPUT_KIND: windows.to_json()}}))
+    of_logs = replace(facts, spec=SPEC.model_copy(update={"input_spec": InputSpec(kind=windows.to_json())}))
     assert "one window of 2 s, not a person" in report(of_logs)
     assert "One protected example" not in report(facts)

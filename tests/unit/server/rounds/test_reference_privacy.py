@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import TABLE_COLUMNS, EvaluatedRound, Manifest, PublishModelRequest, RunRecord
+from edgetrain.contracts import EvaluatedRound, InputSpec, Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.drift import EMPTY_REFERENCE, Reference
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.tables.columns import Columns, Number
@@ -76,8 +76,8 @@ def test_a_resumed_run_leaves_a_reference_that_an_upgrade_has_replaced(federatio
 @pytest.mark.parametrize("given", [{}, PRIVATE])
 def test_a_table_that_owners_have_trained_on_gets_an_empty_one(federation, monkeypatch, given):
     monkeypatch.setattr(RunRecord, "trains_at_owners", True)
-    table = {TABLE_COLUMNS: Columns(*(Number(name, 5, 2) for name in "abc")).to_json()}
-    put_program(federation.stores, "p2", made=SPEC.model_copy(update={"preprocessing": table}))
+    table = InputSpec(columns=Columns(*(Number(name, 5, 2) for name in "abc")).to_json())
+    put_program(federation.stores, "p2", made=SPEC.model_copy(update={"input_spec": table}))
     assert publish(federation, PUBLIC, 49, **given)[keys.REFERENCE_FILE] == EMPTY_REFERENCE
     manifest = read_record(federation.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE), Manifest)
     unwatched = Mock(list_drift=lambda *_: [], list_evaluations=lambda *_: [])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
+from edgetrain.contracts import ClientHalf, ClientSettings, InputSpec, TaskSpec
 from edgetrain.contracts.learners import LearnerSpec, Trees
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import EdgetrainError
@@ -101,7 +101,7 @@ CASES = [
     (draft({**EXAMPLES, "client": {"shuffle": False}}), "client.shuffle: expected none"),
     (draft(EXAMPLES, client={"full_batch": True}), "client.full_batch is true"),
     (draft(EXAMPLES, client=TWICE), "ditto trains 2 times"),
-    (draft(EXAMPLES, task={"preprocessing": {"edgetrain_input": {"kind": "audio", "copies": 1}}}), "and copies=0"),
+    (draft(EXAMPLES, task={"input_spec": InputSpec(kind={"kind": "audio", "copies": 1})}), "and copies=0"),
     (draft(EXAMPLES, task=NORM), "bias is computed from whole batches"),
     (draft(EXAMPLES, task={"class_weight": "balanced"}), "one label changes the weights"),
     (draft({"strategy": {"name": "scaffold", "population": 20, "weighting": "examples"}}), "that miss a round"),

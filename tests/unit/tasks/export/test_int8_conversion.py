@@ -143,13 +143,13 @@ def test_a_detector_finds_each_object_once_although_neighbours_are_equal(tmp_pat
 
 
 def test_averaged_boxes_are_the_same_in_metrics_in_the_served_file_and_in_int8(tmp_path):
-    files = squares.files(average_boxes=True)
+    files = squares.files(averages_boxes=True)
     between_two_cells = np.zeros((64, 64, 3), np.uint8)
     between_two_cells[23:39, 22:38, 1] = 255
     spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
     answers = squares.build_model()(between_two_cells[None].astype(np.float32)).numpy()
     measured = detections_in(spec, answers)[0][0]
-    peak = detections_in(spec.model_copy(update={"preprocessing": {}}), answers)[0][0]
+    peak = detections_in(spec.model_copy(update={"averages_boxes": False}), answers)[0][0]
     assert abs(measured.ymin - peak.ymin) > 0.008
     int8 = to_int8(convertible(files[keys.MODEL_FILE]), IMAGES)
     for model, tolerance in ((files[keys.MODEL_FILE], 1e-5), (int8, 0.004)):
