@@ -61,6 +61,8 @@ NO_SOURCES: Final = "none"
 #: requires clients that support this.
 ROUNDED_FEATURES: Final = "rounded_features"
 FEATURE_STEP: Final = 1 / 16
+#: The feature that clients need for a detector with `averages_boxes`.
+AVERAGE_BOXES: Final = "average_boxes"
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
