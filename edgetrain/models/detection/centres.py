@@ -60,7 +60,8 @@ def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 def count_max_detections(spec: TaskSpec) -> int:
     """Return the most objects that a task's detector reports in an image: at least as many as an example can have."""
-    room = spec.y[0].size // OBJECT_NUMBERS
+    # Devices that read only format 1 accept no larger limit.
+    room = spec.y[0].size // OBJECT_NUMBERS if spec.format >= 2 else 0
     return min(max(room, limits.USUAL_DETECTIONS), limits.MAX_DETECTIONS)
 
 

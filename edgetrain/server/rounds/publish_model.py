@@ -17,7 +17,7 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
     DetectorSpec,
@@ -47,7 +47,7 @@ from edgetrain.federated.privacy.example_origins import add_example_lineage
 from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode_as_views, encode
-from edgetrain.models.detection.centres import MIN_SCORE, count_max_detections
+from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
@@ -285,7 +285,7 @@ def _build_version_files(
         if (test := make_self_test(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = _complete_detector(read_built(keys.DETECTOR_FILE), spec, min_score)
+            files[keys.DETECTOR_FILE] = _complete_detector(read_built(keys.DETECTOR_FILE), min_score)
     if stores.runs.find(reference := keys.round_reference(run.run_id, last.results_round)) is not None:
         files[keys.REFERENCE_FILE] = stores.runs.get(reference)
     # Both are stored as the version's LICENSE. NOTICES comes last and wins: a program has it only if its own LICENSE
@@ -296,15 +296,11 @@ def _build_version_files(
     return files
 
 
-def _complete_detector(detector: bytes, spec: TaskSpec, min_score: float | None) -> bytes:
-    """Return a detector's JSON description with the limit by which it was measured, and with `min_score` if given."""
-    changes: dict[str, float] = {} if min_score is None else {"min_score": min_score}
-    # A stored program may have been built with the usual limit, although its task has room for more.
-    if (max_detections := count_max_detections(spec)) > limits.USUAL_DETECTIONS:
-        changes["max_detections"] = max_detections
-    if not changes:
+def _complete_detector(detector: bytes, min_score: float | None) -> bytes:
+    """Return a detector's JSON description, with `min_score` if one is given."""
+    if min_score is None:
         return detector
-    chosen = DetectorSpec.model_validate_json(detector).model_copy(update=changes)
+    chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
     return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 

@@ -21,6 +21,7 @@ from edgetrain.contracts.scaling import Scaling
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.example_settings import find_task_obstacle
 from edgetrain.inputs.declarations import is_forecast
+from edgetrain.migrations.protocol.defaults import choose_format_1_dp_sgd
 from edgetrain.server.validation.run_options import FLAGS
 
 #: A run has at least this many rounds for each that scales,
@@ -35,6 +36,8 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
     of_task = None if spec.run_defaults is None else spec.run_defaults.dp_sgd
     if of_task is not None or not spec.is_solved:
         return of_task
+    if spec.format == 1:
+        return choose_format_1_dp_sgd(spec)
     if spec.text_inputs:
         return DpSgd.for_many_inputs()
     if spec.input_spec.columns is not None:

@@ -1,13 +1,11 @@
 """What a site declares reaches the operator, stays current, and is sent once."""
 
-from typing import Any
-
 import pytest
 
 from edgetrain.clients.device.http import Answer
 from edgetrain.contracts import SiteDeclaration
 from edgetrain.contracts.learners import Trees
-from edgetrain.errors import InvalidRunInput
+from edgetrain.errors import ApiRefused, InvalidRunInput
 from edgetrain.federated.learners.registry import add_learner
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import put_program
@@ -37,33 +35,15 @@ def test_a_declaration_follows_the_policy_and_the_ledger_and_is_sent_once(operat
     assert (step.noise_multiplier, count) == (3, 7)
 
 
-@pytest.mark.parametrize(
-    "refusal",
-    [
-        Answer(404, {}, b'{"message":"Not Found"}'),
-        UNKNOWN_FIELD,
-    ],
-)
-def test_a_site_works_with_a_deployment_that_knows_no_declarations_and_declares_after_its_upgrade(
-    operator: Operator, monkeypatch: pytest.MonkeyPatch, refusal: Answer
-) -> None:
+def test_a_site_that_was_upgraded_before_its_deployment_says_so(operator: Operator, monkeypatch) -> None:
     north = operator.sites["north"]
-    current = operator.request
-
-    def earlier(method: str, url: str, *rest: Any) -> Answer:
-        return refusal if url.endswith(ROUTE) else current(method, url, *rest)
-
-    operator.begin(sites=["north"], rounds=1, example_privacy={"noise_multiplier": 3})
     north.allow({"max_example_epsilon": 8})
     with monkeypatch.context() as patched:
-        patched.setattr(operator, "request", earlier)
-        operator.open()
-        north.run()
-    assert operator.outcome("north").failure is None
-    assert operator.rows.site("north").declared.budget is None
-    north.restart()
+        patched.setattr(operator, "request", lambda *_: UNKNOWN_FIELD)
+        with pytest.raises(ApiRefused, match="its operator has to upgrade it first"):
+            north.run()
     north.run()
-    assert operator.rows.site("north").declared.budget.spent
+    assert operator.rows.site("north").declared.budget.epsilon == 8
 
 
 def test_a_learners_run_starts_only_if_it_can_do_without_the_sites_with_a_budget(operator: Operator) -> None:
@@ -96,15 +76,3 @@ def test_a_single_step_that_the_sites_would_refuse_is_named_before_the_run(opera
     with pytest.raises(InvalidRunInput, match=r"north, west would refuse .* expected --epochs 3"):
         operator.begin(min_clients=2, client=client)
     operator.begin(min_clients=1, client=client)
-
-
-def test_a_deployment_that_knows_no_min_steps_gets_the_rest(operator: Operator, monkeypatch) -> None:
-    north = operator.sites["north"]
-    current = operator.request
-    monkeypatch.setattr(
-        operator, "request", lambda *sent: UNKNOWN_FIELD if "min_steps" in str(sent) else current(*sent)
-    )
-    north.allow({"max_example_epsilon": 8})
-    north.run()
-    declared = operator.rows.site("north").declared
-    assert (declared.budget.epsilon, declared.tasks["toy"].min_steps) == (8, None)

@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
-from edgetrain.contracts import DetectorSpec
 from edgetrain.models.detection.centres import OBJECT_SIZE, detector_of
 from edgetrain.models.detection.corrections import checked_objects
 from edgetrain.models.detection.detections import Detection
@@ -13,7 +12,6 @@ from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.inference.answers import collect_detections, parse_answers
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.metrics.evaluation import detections_in
-from edgetrain.server.rounds.publish_model import _complete_detector
 from edgetrain.tasks.builtin import detection
 from edgetrain.tasks.compiler.specs import task_spec
 
@@ -63,10 +61,8 @@ def test_a_perfect_detector_finds_all_and_has_the_full_score(task, pills):
     assert len(checked_objects([[0, *one.row()[2:]] for one in found[0]], ("pill",))) == pills
 
 
-def test_a_stored_program_is_published_with_its_tasks_limit():
-    spec = make_spec(140)
-    stored = detector_of(spec, CELLS).model_copy(update={"max_detections": 100}).model_dump_json().encode()
-    assert DetectorSpec.model_validate_json(_complete_detector(stored, spec, None)).max_detections == 256
+def test_a_program_of_format_1_keeps_the_limit_that_its_devices_accept():
+    assert detector_of(make_spec(140).model_copy(update={"format": 1}), CELLS).max_detections == 100
 
 
 def test_a_cut_is_known_after_a_request():
