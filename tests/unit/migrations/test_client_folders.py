@@ -1,4 +1,4 @@
-"""A device's or a site's folder is migrated when it is opened, and a newer one is refused."""
+"""A device's folder is migrated when it is opened, and a newer one is refused."""
 
 import errno
 from pathlib import Path
@@ -11,17 +11,11 @@ from edgetrain.clients.device.starting import load_enrolment
 from edgetrain.clients.device.unrecorded import read_past
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.folders import opening
-from edgetrain.migrations.folders.sites import FORMAT_KEY
-from edgetrain.sdk.sites.homes import Server
 from edgetrain.storage.folder import DurableFolder
+from tests.helpers.devices.release_0_8 import STORED
 from tests.helpers.fakes.devices import API, Deployment
-from tests.helpers.fakes.programs import SPEC
-from tests.unit.clients.site.conftest import empty, operator
-
-__all__ = ["empty", "operator"]
 
 NEWER = b'{"step":99,"position":null,"release":"7.0.0"}'
-STORED = SPEC.model_copy(update={"format": 1})
 
 
 @pytest.fixture
@@ -63,14 +57,3 @@ def test_a_newer_devices_folder_is_refused_by_name(folder):
     (folder / opening.FORMAT_FILE).write_bytes(NEWER)
     with pytest.raises(DataInvalid, match=rf"Edgetrain 7\.0\.0 has written {folder}"):
         load_enrolment(folder, "toy", None)
-
-
-def test_a_newer_sites_store_is_refused_by_its_courier_and_its_owners_commands(operator, tmp_path):
-    north = operator.sites["north"]
-    north.store.put(FORMAT_KEY, NEWER)
-    north.restart()
-    with pytest.raises(DataInvalid, match=r"Edgetrain 7\.0\.0 has written the records of site north"):
-        north.run()
-    Server(north.policy, tmp_path).store.put(FORMAT_KEY, NEWER)
-    with pytest.raises(DataInvalid, match=r"install 7\.0\.0 or later"):
-        _ = Server(north.policy, tmp_path).store

@@ -1,56 +1,50 @@
-"""Devices and sites of 0.8 keep working with the tasks that they have, and earlier devices are told to upgrade.
-
-`client_0_8.json` has requests that 0.8's `DeviceApi` has sent, and the schemas of 0.8's contracts.
-"""
+"""Devices of 0.8 keep working with the tasks that they have, and earlier devices are told to upgrade."""
 
 import json
-from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
-from jsonschema import Draft202012Validator
 
 from edgetrain import keys
 from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.identity import read_identity
-from edgetrain.contracts import Invitation, Rollout, SiteDeclaration, TaskSpec
+from edgetrain.contracts import Invitation, Rollout, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.protocol.features import list_program_features
-from edgetrain.server.history.devices import list_devices
+from edgetrain.sdk.fleet.devices import list_devices
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.validation.private_defaults import find_dp_sgd
-from tests.helpers.api.contributing import Cloud
-from tests.helpers.fakes.devices import API
+from tests.helpers.api.contributing import START, Cloud
+from tests.helpers.devices.release_0_8 import CLIENT, STORED, check_fit, replay
+from tests.helpers.fakes.aws import fake_dynamodb
+from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
+from tests.helpers.fakes.devices import API, Deployment
 from tests.helpers.fakes.programs import SPEC
-from tests.helpers.rounds.federation import put_program
-from tests.unit.clients.device.conftest import cloud, machine
-from tests.unit.clients.site.conftest import empty, operator
-from tests.unit.server.api.test_contributions import cloud as rounds
-from tests.unit.server.api.test_contributions import dynamodb
-
-__all__ = ["cloud", "dynamodb", "empty", "machine", "operator", "rounds"]
-
-CLIENT = json.loads(Path(__file__).with_name("client_0_8.json").read_text())
-STORED = SPEC.model_copy(update={"format": 1})
-
-
-def check_fit(contract: str, text: str | bytes) -> None:
-    Draft202012Validator({"$ref": f"#/$defs/{contract}", "$defs": CLIENT["$defs"]}).validate(json.loads(text))
-
-
-def replay(api: DeviceApi, name: str, release: str = "0.8.0") -> Answer:
-    """Send one of 0.8's requests with a valid token, as a client of this release."""
-    sent = CLIENT["requests"][name]
-    token = api._token(fresh=sent["method"] != "GET")
-    headers = sent["headers"] | {"Authorization": f"Bearer {token}", "User-Agent": f"edgetrain/{release}"}
-    body = sent["body"] and json.dumps(sent["body"]).encode()
-    return api._http.request(sent["method"], api._identity.api + sent["path"], headers, body)
 
 
 @pytest.fixture
-def device(machine, cloud) -> DeviceApi:
-    return DeviceApi(*read_identity(machine.folder), cloud, clock=lambda: cloud.now)
+def cloud() -> Deployment:
+    return Deployment()
+
+
+@pytest.fixture
+def device(cloud, tmp_path) -> DeviceApi:
+    join(tmp_path, API, cloud.code(), cloud, Disk())
+    return DeviceApi(*read_identity(tmp_path), cloud, clock=lambda: cloud.now)
+
+
+@pytest.fixture
+def rounds(cloud):
+    with fake_dynamodb() as dynamodb:
+        create_state_table(dynamodb, "state")
+        tickets = DynamoTickets(dynamodb, "state")
+        routes = Rounds(tickets=tickets, waiting=MemoryTasks(), models=Bucket(), runs=Bucket(), now=lambda: START)
+        yield Cloud(routes, cloud.devices, routes.waiting, [START])
 
 
 def roll_out(cloud, version: int, spec: TaskSpec) -> None:
@@ -105,22 +99,6 @@ def test_a_device_trains_a_stored_program(rounds: Cloud, release, spec, has_work
     else:
         assert (answer.status, answer.headers["X-Waits-For"]) == (204, "upgrade")
         assert rounds.rounds.tickets.checked_in("digits", "d-1").declines["run"].cause == "upgrade"
-
-
-@pytest.mark.parametrize("release", ["0.1.0", "0.8.0"])
-@pytest.mark.parametrize(("spec", "requires"), [(STORED, ["masks"]), (SPEC, ["masks", "task_format_2"])])
-def test_a_site_declares_and_can_read_its_work(operator, release, spec, requires):
-    put_program(operator.stores, "stored", made=spec)
-    north = operator.sites["north"]
-    api = north.courier._call(north.policy, lambda api: api)
-    operator.begin(rounds=1, secure_aggregation=True)
-    assert replay(api, "declaration", release).status == 204
-    assert operator.rows.site("north").declared == SiteDeclaration(**CLIENT["requests"]["declaration"]["body"])
-    operator.open()
-    ticket = replay(api, "site_work", release).body
-    check_fit("SiteTicket", ticket)
-    training = json.loads(ticket)["training"]
-    assert (training["requires"], training["masks"]["version"]) == (requires, 2)
 
 
 def test_a_stored_linear_task_stays_trainable_with_example_privacy():
