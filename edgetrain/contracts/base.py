@@ -1,8 +1,7 @@
 """The base class of all messages and stored records, and the types of fields that many of them share.
 
-A contract refuses unknown fields. So a device or a site with an earlier release cannot read a message that has a new
-field, and a stored file's checksum would change with one. New fields are therefore left out of the JSON while they have
-their defaults: that is the purpose of `optional`, and of `exclude_if` throughout this package.
+A contract refuses unknown fields. `optional` and `exclude_if` leave a field out of the JSON while it has its default, so
+a client that does not know the field can read the message, and a stored file keeps its checksum.
 """
 
 import inspect

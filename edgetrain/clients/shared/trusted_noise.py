@@ -80,7 +80,7 @@ def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
             "a mask keeper adds the run's noise, and this client has not pinned it: "
             "get its public key from the keeper's owner, and give it with mask_keeper"
         )
-    # The first version of the masks does not bind a seed to the width of the numbers (ADR 26).
+    # Version 1 of the masks does not bind a seed to the width of the numbers (ADR 26).
     if masks.version != MASKS_VERSION or form.masked_bytes != NOISY_BYTES:
         raise _make_refusal(
             f"the run does not bind its seeds to numbers of {NOISY_BYTES} bytes, "

@@ -29,7 +29,7 @@ NOISY_BYTES: Final = 8
 Nonce = Annotated[str, Field(pattern=r"^[0-9a-f]{32}$")]
 #: The version of a seed's context. Version 1 does not include the bytes of a masked number.
 MasksVersion = Literal[1, 2]
-#: The newest version, which a keeper of this release reports in its `KeeperTerms`.
+#: The newest version, which the keeper reports in its `KeeperTerms`.
 MASKS_VERSION: Final = 2
 
 

@@ -63,7 +63,7 @@ def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: 
             token is valid for both.
     """
     start = int(now)
-    # The purpose is a prefix of the token's id, because older deployments would refuse a further claim.
+    # The purpose is a prefix of the token's id.
     claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))
     return jwt.encode(claims.model_dump(), jwt.Key.load(key, ALGORITHM), ALGORITHM)
 

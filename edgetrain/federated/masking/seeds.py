@@ -5,7 +5,7 @@ HPKE's `info`, names the sum for which the seed may be used. With another contex
 
 In secure aggregation, a client expands a random *seed* into its mask, and sends the sealed seed with its update
 (`drawing.py`). The keeper opens the seeds of a round, and returns only the sum of their masks (`keeper.py`). Both
-compute the context with `encode_context`, so a change to it breaks clients of other releases.
+compute the context with `encode_context`, so a change to it needs a new version.
 """
 
 import base64

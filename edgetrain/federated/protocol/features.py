@@ -182,10 +182,10 @@ def list_program_features(spec: TaskSpec | DetectorSpec, *, only_predicts: bool 
 def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     """Return the features that a client needs for these terms, sorted.
 
-    A newer setting counts only if it differs from its default.
+    A setting counts only if it differs from its default.
     """
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
-    # Newer settings are left out of the dump while they have their defaults.
+    # Other settings are left out of the dump while they have their defaults.
     settings = terms.settings.model_dump().keys() - BASELINE_SETTINGS
     choices = set[str]([terms.settings.optimizer, terms.update_format]) - BASELINE_CHOICES
     if (client_side := terms.settings.strategy) is not None:

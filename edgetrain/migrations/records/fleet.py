@@ -18,10 +18,7 @@ KEEPER_MARKS: Final = {"0": True, "1": False}
 
 
 def read_rollout_requires(row: Any) -> Any:
-    """Return a roll-out with `requires` in place of its lists of versions.
-
-    This is a reader and not a step, because devices poll while a deployment's steps are still running.
-    """
+    """Return a roll-out with `requires` in place of its lists of versions."""
     if not isinstance(row, dict) or row.keys().isdisjoint({*VERSION_LISTS, "input_kinds"}):
         return row
     row = dict(row)

@@ -116,7 +116,7 @@ def test_a_device_that_was_upgraded_before_its_deployment_says_so(cloud, device,
 
 def test_a_stored_roll_out_keeps_what_its_versions_require():
     rollout = Rollout.model_validate_json(
-        '{"order":{"body":"","signature":"AA"},"percent":100,"chosen":1,"halts_at":1,"changed_at":"",'
+        '{"order":{"body":"","signature":"AA"},"percent":100,"chosen":1,"halts_at":1,"changed_at":"","ordinal":1,'
         '"not_detectors":[1],"onnx_models":[2],"threshold_models":[1],"input_kinds":[[1,"forecasts"],[1,"logs"]]}'
     )
     assert rollout.requires == {1: ("any_model", "forecasts", "input_logs", "thresholds"), 2: ("onnxruntime",)}

@@ -19,7 +19,7 @@ export async function servedTasks(api: Api): Promise<ServedTasks["tasks"]> {
 }
 
 export function servedTask(api: Api, task: string): Promise<ServedTask> {
-  return request(api, path`/predictions/${task}?features=thresholds`, ServedTask, {}, KINDS);
+  return request(api, path`/predictions/${task}`, ServedTask, {}, KINDS);
 }
 
 export function askService(api: Api, task: ServedTask): Ask {

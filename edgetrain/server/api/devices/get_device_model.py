@@ -131,19 +131,15 @@ def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, versi
     That manifest lacks the names of sites, and lists the files that were attached after publishing.
 
     Raises:
-        RequestRefused: an earlier version of Edgetrain has rolled it out, and has signed it only with the names.
+        RequestRefused: the version has no signature for that manifest.
     """
     stored = catalogue.manifest_bytes(task, version, cached=False)  # as new as its signature
     public = add_attached_files(anonymize_manifest(stored), store.get)
     try:
         signature = store.get(keys.model_file(task, version, choose_signature_file(stored, public)))
     except ObjectNotFound as error:
-        # Both forms are the same, so the missing signature is not the result of an upgrade.
-        if public == stored:
-            raise
         raise RequestRefused(
-            f"version {version} of task {task} has to be signed again after an upgrade: "
-            "its operator does that with `edgetrain setup`",
+            f"version {version} of task {task} is not signed for devices: its operator has to roll out a version again",
             code="not_rolled_out",
         ) from error
     return Signed(body=public.decode(), signature=base64.b64encode(signature).decode())

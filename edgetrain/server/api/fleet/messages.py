@@ -62,11 +62,11 @@ class SiteEntry(Contract):
     )
     software: str | None = Field(description="The version of Edgetrain that it named then, if any.")
     refusals: tuple[SiteRefusal, ...] = Field(description="The latest ones of those days, newest first.")
-    budget: SiteBudget | None = Field(default=None, description="Null if it has none, or is too old to say.")
+    budget: SiteBudget | None = Field(default=None, description="Null if it has none, or has not declared it.")
     # Masks hide a site's update in a sum. With `peers` it shares them with other sites, with `keeper` it requires those
     # of a mask keeper, and with `optional` it also trains without any.
     masks: Literal["peers", "keeper", "optional"] | None = Field(
-        default=None, description="The masks that it requires; null if it is too old to say."
+        default=None, description="The masks that it requires; null if it has not declared them."
     )
     peers: tuple[Identifier, ...] = Field(default=(), description="The sites that it masks against.")
 

@@ -77,18 +77,6 @@ class FileAnswersQuery(Contract):
     part: int = Field(default=0, ge=0, le=limits.PREDICTION_FILE_ANSWERS, description="Counted from 0")
 
 
-class ServedTaskQuery(Contract):
-    """`GET /predictions/{task}`."""
-
-    # A page that was loaded before an upgrade does not list `thresholds`, and is refused for a version that has them.
-    features: str | None = Field(
-        default=None,
-        max_length=200,
-        description="Only for pages of the web app: what they can apply, separated by commas",
-        examples=["thresholds"],
-    )
-
-
 class ServedTaskEntry(Contract):
     """A task that answers."""
 

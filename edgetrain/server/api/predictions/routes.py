@@ -78,7 +78,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         OF_TASK,
         FOR_PREDICTORS,
         PREDICTORS,
-        query=messages.ServedTaskQuery,
         function=GET_LABELS,
     ),
     "MakePredictions": ApiRoute(

@@ -15,13 +15,12 @@ from typing import Final
 
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.errors import RequestRefused
-from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.models.inference.interfaces import list_ignored_columns
 from edgetrain.server.api.callers import is_operator
-from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters, read_query
+from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
 from edgetrain.server.api.models.get_latest_model import unless_unchanged
-from edgetrain.server.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTaskQuery, ServedTasks
+from edgetrain.server.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTasks
 from edgetrain.server.state.central.endpoints import not_promoted
 
 #: Tasks that are read at once; boto3 keeps ten connections.
@@ -65,11 +64,9 @@ def get_served_task(
     `is_open` returns whether everybody may download a version.
 
     Raises:
-        RequestRefused: the task has no live version, or its first one has not been registered;
-            or the caller is an earlier page of the web app, which would show other classes than the version's.
+        RequestRefused: the task has no live version, or its first one has not been registered.
     """
-    # The caller lists what it supports in the query parameter `features`.
-    features = (read_query(request, ServedTaskQuery).features or "").split(",")
+    parameters(request)  # refuses any query parameter
     task = checked_task(request.path["task"])
     version = catalogue.live(task, first_versions)
     if version is None:
@@ -80,15 +77,6 @@ def get_served_task(
             code="task_not_found",
         )
     served = _described(catalogue, task, version)
-    # Browsers send this value for a request to the page's own origin, which is how the web app calls the API.
-    is_web_app = request.headers.get("sec-fetch-site") == "same-origin"
-    # A version with `thresholds` does not simply answer with the most probable class. A page that was loaded before an
-    # upgrade would ignore them. Newer pages announce that they apply them.
-    if served.thresholds is not None and is_web_app and THRESHOLDS not in features:
-        raise RequestRefused(
-            f"version {version} of task {task} decides by thresholds, which this page is too old for: reload the page",
-            code="parameter_invalid",
-        )
     spec = catalogue.description(task, version)
     if isinstance(spec, TaskSpec) and spec.trainer is not None:
         served = served.model_copy(update={"not_in_browser": "onnx"})

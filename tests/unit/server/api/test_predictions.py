@@ -141,14 +141,10 @@ def test_a_description_has_an_example_that_is_answered_and_changes_with_the_vers
     assert pumps.get("/predictions/pumps", if_none_match=first.headers["ETag"]).json["version"] == 2
 
 
-def test_an_earlier_page_of_the_web_app_gets_no_version_with_thresholds(pumps: Api) -> None:
-    page = {"sec_fetch_site": "same-origin"}
-    assert pumps.get("/predictions/pumps", **page).status == 200
+def test_a_description_has_the_thresholds(pumps: Api) -> None:
     spec = spec_for((5,), ("ok", "fails")).with_thresholds((0.9, 0.1))
     pumps.versions.publish("pumps", 3, {"model.tflite": b"m", "task.json": spec.model_dump_json().encode()})
     pumps.versions.promote("pumps", 3)
-    assert "reload the page" in pumps.get("/predictions/pumps", **page).json["error"]["message"]
-    assert pumps.get("/predictions/pumps?features=thresholds", **page).json["thresholds"] == [0.9, 0.1]
     assert pumps.get("/predictions/pumps").json["thresholds"] == [0.9, 0.1]
 
 
