@@ -1,7 +1,7 @@
 """The base class of all messages and stored records, and the types of fields that many of them share.
 
-A contract refuses unknown fields. `optional` and `exclude_if` leave a field out of the JSON while it has its default, so
-a client that does not know the field can read the message, and a stored file keeps its checksum.
+A contract refuses unknown fields. `optional` and `exclude_if` leave a field out of the JSON while it has its default,
+so a client that does not know the field can read the message, and a stored file keeps its checksum.
 """
 
 import inspect
