@@ -20,7 +20,7 @@ def _packages(*names: str) -> tuple[str, ...]:
 _CORE: Final = (
     "edgetrain/*.py",
     *_packages("contracts", "common", "inputs", "federated", "models"),
-    *_packages("migrations/*.py", "migrations/records", "migrations/task_files"),
+    *_packages("migrations/*.py", "migrations/protocol", "migrations/records", "migrations/task_files"),
 )
 #: The code that builds a training program. A change to it invalidates the cached programs.
 PROGRAM: Final = (*_CORE, *_packages("tasks"))
@@ -31,7 +31,7 @@ _DEVICE_MODULES: Final = ("__init__", "api", "disk", "enrolling", "home", "http"
 FUNCTIONS: Final = (
     *_CORE,
     *_packages("storage", "tasks/*.py", "datasets", "server", "deployment/handlers"),
-    *_packages("clients/*.py", "clients/shared", "clients/site"),
+    *_packages("clients/*.py", "clients/shared", "clients/site", "migrations/folders"),
     *_packages(*(f"clients/device/{module}.py" for module in _DEVICE_MODULES)),
 )
 #: The build contexts of the Dockerfile's three targets.
