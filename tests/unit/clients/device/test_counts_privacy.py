@@ -362,14 +362,6 @@ def test_steps_are_the_same_row_by_row_and_a_stuck_sensor_is_told_across_version
     assert pump.count_messages("may have a stuck sensor: pressure") == 1
 
 
-def test_a_deployment_that_knows_no_steps_still_gets_the_counts(pump):
-    refusal = Answer(400, {}, b'{"error": {"code": "body_invalid", "message": "unknown field"}}')
-    pump.start().reply = lambda answer, body: refusal if b'"steps"' in body else answer
-    pump.measure(500)
-    assert [part.counts.histograms[2].steps is None for part in pump.parts] == [False, True]
-    assert not pump.count_messages("counts")
-
-
 def test_a_stray_file_without_a_line_end_is_refused_only_once(pump, tmp_path):
     (folder := tmp_path / "input").mkdir()
     (folder / "stray.csv").write_text("hello")

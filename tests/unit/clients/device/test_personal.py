@@ -265,7 +265,7 @@ def test_it_keeps_its_test_set_out_of_rounds_without_metrics(pump, steps):
 def test_after_rounds_of_an_earlier_release_it_is_judged_on_the_usual_test_set(pump, steps):
     done = pump.take_round(5, measures=True)
     shutil.rmtree(pump.training / "client-state")
-    (pump.home / "format.json").unlink()
+    assert not (pump.home / "format.json").exists()
     for _ in range(2):
         with pump.start():
             pump.look()

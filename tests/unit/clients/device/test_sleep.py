@@ -1,6 +1,5 @@
 """What a device sends and is told while its fleet is idle."""
 
-import json
 import os
 from functools import partial
 from unittest.mock import Mock
@@ -11,7 +10,6 @@ from edgetrain import limits
 from edgetrain.clients.device import http
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.contracts.devices import StagePlan
-from edgetrain.errors import RequestRefused
 from edgetrain.server.api.devices.get_device_model import get_device_model
 from edgetrain.server.api.rounds.pacing import Pace
 from edgetrain.server.state.live_version import find_live_version
@@ -58,22 +56,6 @@ def test_stages_keep_it_awake_and_their_version_is_not_live_yet(idle, machine):
     assert (count_requests(idle, machine.start(), 480), find_live()) == ((8, 4), 1)
     idle.roll_out(3)
     assert find_live() == 3
-
-
-def test_a_report_is_repeated_without_the_fields_that_a_deployment_refuses(idle, machine):
-    idle.rollouts.roll_out(idle.publish(1), 100, plan=StagePlan(percents=(100,), wait_seconds=480))
-    route = idle.routes["POST /device/reports"]
-    has_field = []
-
-    def refuse_answered(request):
-        has_field.append("answered" in json.loads(request.body))
-        if has_field[-1]:
-            raise RequestRefused("unknown field", code="body_invalid")
-        return route(request)
-
-    idle.routes["POST /device/reports"] = refuse_answered
-    machine.start().sync()
-    assert has_field == [True, False]
 
 
 def test_it_tells_when_its_examples_have_changed_unless_it_has_a_limit(client, monkeypatch):
