@@ -188,7 +188,7 @@ def test_a_program_that_earlier_versions_could_build_has_the_task_json_that_they
         "weights": (),
     }
     for loss, kind in (("softmax_cross_entropy", "classification"), ("centres", "detection")):
-        spec = TaskSpec(**fields, loss=loss, client=ClientSettings())
+        spec = TaskSpec(**fields, format=1, preprocessing={}, loss=loss, client=ClientSettings())
         assert spec.kind == kind
         assert list(json.loads(spec.model_dump_json())) == [
             *(

@@ -6,7 +6,6 @@ import pytest
 import tensorflow as tf
 
 from edgetrain import keys
-from edgetrain.contracts import X_RANGE
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.compiler.variables import weight_specs
@@ -49,12 +48,9 @@ def sha256(body: bytes) -> str:
 
 
 def without_range(spec):
-    """Return a spec without the range of its inputs, which only sites read,
-    and which earlier versions did not write.
-    """
-    others = dict(spec.preprocessing)
-    assert others.pop(X_RANGE, None) == (None if spec.kind == "detection" else [0.0, 1.0])
-    return spec.model_copy(update={"preprocessing": others})
+    """Return a spec in format 1, without the range of its inputs, which only sites read."""
+    assert spec.input_spec.range == (None if spec.kind == "detection" else (0.0, 1.0))
+    return spec.with_input(range=None).model_copy(update={"format": 1})
 
 
 @pytest.mark.parametrize(("task", "name"), PROGRAMS)

@@ -79,11 +79,11 @@ def test_a_stored_file_keeps_its_own_variable_thresholds(given):
     assert thresholds_of(write_task(f"thresholds = {given}")) is None
 
 
-def test_task_json_has_no_field_that_earlier_clients_would_refuse():
+def test_thresholds_change_nothing_else_in_task_json():
     plain, rare = (build_program(write_task(more)) for more in ("", 'class_thresholds = {"fails": 0.1}'))
     before, after = (json.loads(one.files["task.json"]) for one in (plain, rare))
-    assert after["preprocessing"].pop("edgetrain_thresholds") == [0.45, 0.45, 0.1]
-    assert after == before
+    assert after["preprocessing"].pop("edgetrain_thresholds") == after["thresholds"] == [0.45, 0.45, 0.1]
+    assert after | {"thresholds": None} == before
     assert TaskSpec.model_validate_json(rare.files["task.json"]).with_thresholds(None) == plain.spec
 
 

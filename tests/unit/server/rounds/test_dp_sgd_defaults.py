@@ -192,11 +192,11 @@ def test_tasks_that_can_learn_start(federation, spec, given):
 
 
 def test_earlier_devices_find_no_new_field_in_the_task():
-    spec = make_table_spec(run_defaults=with_classes(0).run_defaults)
+    spec = make_table_spec(run_defaults=with_classes(0).run_defaults, format=1)
     written = json.loads(spec.model_dump_json())
     assert TaskSpec.model_validate_json(json.dumps(written)) == spec
     assert written["preprocessing"].pop("edgetrain_label_scale") == {"mean": 2e6, "deviation": 1e6}
     assert written["preprocessing"].pop("edgetrain_label_free_from") == 31
     assert written["preprocessing"].pop("edgetrain_dp_sgd").keys() == DpSgd().model_dump().keys()
-    plain = make_table_spec(label_scale=None, run_defaults=WITH_DP_SGD.model_copy(update={"dp_sgd": None}))
+    plain = make_table_spec(label_scale=None, run_defaults=WITH_DP_SGD.model_copy(update={"dp_sgd": None}), format=1)
     assert written == json.loads(plain.model_dump_json())

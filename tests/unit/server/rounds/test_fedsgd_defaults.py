@@ -103,10 +103,11 @@ def test_a_run_keeps_its_choice_when_it_is_resumed_or_continued(federation, roun
 
 
 def test_earlier_devices_find_no_new_field_in_the_task():
-    written = json.loads(WITH.model_dump_json())
-    assert TaskSpec.model_validate_json(json.dumps(written)) == WITH
+    stored, plain = (spec.model_copy(update={"format": 1}) for spec in (WITH, WITHOUT))
+    written = json.loads(stored.model_dump_json())
+    assert TaskSpec.model_validate_json(json.dumps(written)) == stored
     del written["preprocessing"]["edgetrain_fedsgd"]
-    assert written == json.loads(WITHOUT.model_dump_json())
+    assert written == json.loads(plain.model_dump_json())
 
 
 @pytest.mark.parametrize(("deviation", "unit"), [(None, 1), (3e5, 1.8e11), (1e-3, 2e-6)])
