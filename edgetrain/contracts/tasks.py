@@ -243,6 +243,8 @@ class TaskSpec(Contract):
         match document:
             case {"format": int(number)} if number > FORMAT:
                 raise ValueError(f"task.json has format {number}: expected at most {FORMAT}; upgrade Edgetrain")
+            case {"loss": "centres"}:  # only detectors have this loss
+                document = {"kind": "detection"} | document
         return read_task_spec(document)
 
     @model_validator(mode="after")

@@ -37,7 +37,7 @@ def make_spec(columns: Columns | int, kind: str = "regression", labels: int = 1,
 def make_learner(
     columns: Columns | int, kind: str = "regression", labels: int = 1, class_weight: Any = None, **settings: Any
 ) -> TreesLearner:
-    learner = TreesLearner(make_spec(columns, kind, labels, class_weight), {"depth": 4} | settings)
+    learner = TreesLearner(make_spec(columns, kind, labels, class_weight), {"depth": 4, "version": 1} | settings)
     learner.kernels = NativeKernels
     return learner
 

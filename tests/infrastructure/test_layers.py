@@ -137,7 +137,7 @@ images = [{"id": at, "file_name": f"{name}.jpg", "width": 40, "height": 30} for 
 boxes = [{"id": 1, "image_id": 0, "category_id": 1, "bbox": [2, 2, 9, 9]}]
 write("coco/boxes.json", json.dumps({"images": images, "annotations": boxes, "categories": [{"id": 1, "name": "dog"}]}))
 for name in ("coco", "yolo"):
-    count(name, (8, 8, 3), (4, 6), loss="centres", kind="detection")
+    count(name, (8, 8, 3), (4, 6), loss="centres")
 write("dates/a.csv", "day,label\\n1 Mar 2024,cat\\n2 Mar 2024,dog\\n3 Mar 2024,dog\\n")
 columns = {"columns": [{"kind": "date", "name": "day", "parts": ["weekday"]}], "missing": []}
 count("dates", (2,), input_spec={"columns": columns})

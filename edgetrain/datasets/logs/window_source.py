@@ -557,7 +557,8 @@ class LogSource(RecordingSource):
         if isinstance(hold_out, ImportHoldOut):
             # The share depends on the size of all data, which is estimated from this client's.
             share = hold_out.choose_share(len(x) * (self._clients if self.has_owners else 1))
-            if self._settings.label_at == "end" and self.has_owners and self._clients >= MIN_CLIENTS:
+            has_last_numbers = self._settings.label_at == "end" and not self._has_classes
+            if has_last_numbers and self.has_owners and self._clients >= MIN_CLIENTS:
                 # If every machine's last windows tested, the model would never learn what precedes a failure.
                 end = ClientChoice(seed=hold_out.seed).draw(client)
         if hold_out.sources != NO_SOURCES:

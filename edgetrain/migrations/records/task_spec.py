@@ -60,8 +60,7 @@ def read_task_spec(stored: Any) -> Any:
     def unstow(names: tuple[str, ...]) -> Json:
         return {name: entries.pop(_STOWED + name) for name in names if _STOWED + name in entries}
 
-    spec = {"kind": "detection" if stored.get("loss") == "centres" else "classification"} | stored
-    spec |= unstow((*_OF_SPEC, "plan"))
+    spec = stored | unstow((*_OF_SPEC, "plan"))
     if isinstance(defaults := spec.get("run_defaults"), dict):
         spec["run_defaults"] = defaults = defaults | unstow(_OF_DEFAULTS)
         if isinstance(defaults.get("dp_sgd"), dict):

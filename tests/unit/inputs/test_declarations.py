@@ -18,7 +18,7 @@ from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.predictors import spec_for
 from tests.helpers.fakes.tasks import edited
 
-LOG = Windows(channels=("a", "b"), rate=10, length=10, hop=10)
+LOG = Windows(channels=("a", "b"), rate=10, length=10, hop=10, label_at="mean")
 TREES = """from edgetrain import Trees, TensorSpec, inputs, tables
 labels, learner, x = ("a", "b"), Trees(), TensorSpec(name="x", shape=(1,))
 """
@@ -29,7 +29,8 @@ def declare(settings, **changes):
 
 
 def test_only_a_task_that_declares_nothing_is_guessed():
-    assert find_kind(spec_for((49, 10, 1), ("a", "b"), input="the user's own entry")).name == "images"
+    own = spec_for((49, 10, 1), ("a", "b")).model_copy(update={"preprocessing": {"input": "the user's own entry"}})
+    assert find_kind(own).name == "images"
     assert find_kind(declare(Arrays())).name == "arrays"
 
 

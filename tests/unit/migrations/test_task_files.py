@@ -116,7 +116,7 @@ def test_the_file_of_a_stored_task_is_edited_once_and_keeps_its_program(models):
 
 def test_a_file_that_cannot_be_written_is_migrated_in_memory(models, monkeypatch):
     stored = store(models)
-    monkeypatch.setattr(os, "access", lambda _path, mode: mode != os.W_OK)
+    monkeypatch.setattr(os, "access", lambda path, mode: mode != os.W_OK and Path(path).exists())
     built, notes = rebuild(models)
     assert (built.program_id, FILE.read_text(), BACKUP.exists()) == (stored, BY_HAND.format(""), False)
     assert "Write that into pumps.py" in notes[0]
