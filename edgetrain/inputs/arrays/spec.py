@@ -52,7 +52,7 @@ ARRAYS: Final = InputKind(
     ),
     # An import does not generate a task from arrays.
     proposes=False,
-    # Clients of every release read arrays, so they need no feature for them.
+    # All clients read arrays, so they need no feature for them.
     is_baseline=True,
     # Predictions do not read its files as recordings, but with an encoder of its own.
     has_recordings=False,

@@ -84,7 +84,7 @@ IMAGES: Final = InputKind(
             expected="a folder, data.yaml or obj.data",
         ),
     ),
-    # Clients of every release can read images, so they need not declare that feature.
+    # All clients can read images, so they need not declare that feature.
     is_baseline=True,
     # Predictions read images with a separate `Encoder`, and not with `encode_file`.
     has_recordings=False,

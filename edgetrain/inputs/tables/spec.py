@@ -51,7 +51,7 @@ CSV: Final = FileFormat(
 TABLES: Final = InputKind(
     settings=Rows,
     formats=(CSV,),
-    # Clients of every release can read tables.
+    # All clients can read tables.
     is_baseline=True,
     # Predictions read tables with an `Encoder` of this kind's own, and not file by file with `encode_file`.
     has_recordings=False,

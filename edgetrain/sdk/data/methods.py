@@ -143,7 +143,7 @@ class DataMethods:
         # order.
         parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
         if isinstance(task, str | Path):
-            migrate_task_file(session.federation.models, format_task_argument(task), reporter.note)
+            migrate_task_file(lambda: session.federation.models, format_task_argument(task), reporter.note)
         given = gather_arguments(**parameters, **options)
         # Whether the task is generated from the data in this call.
         is_new = is_new_task(task)
@@ -223,7 +223,7 @@ class DataMethods:
             forget_task(format_task_argument(task))
         session = self._session
         place = None if folder is None else from_home(folder)
-        migrate_task_file(session.federation.models, format_task_argument(task), session.reporter.note)
+        migrate_task_file(lambda: session.federation.models, format_task_argument(task), session.reporter.note)
         chosen = session.find_task(format_task_argument(task))
         return build_task(
             session.federation,

@@ -104,15 +104,15 @@ def has_sources(models: ObjectStore, program: ProgramPointer, sha256: str | None
     return file is not None and digest_unedited(file, spec) == program.task_sha256
 
 
-def migrate_task_file(models: ObjectStore, typed: str, note: Callable[[str], None]) -> None:
+def migrate_task_file(connect: Callable[[], ObjectStore], typed: str, note: Callable[[str], None]) -> None:
     """Let a task's file keep the settings of its stored program. Call this before the task is loaded.
 
-    `typed` is the task's name or file, as the user gave it.
+    `typed` is the task's name or file, as the user gave it. `connect` returns ModelsBucket, if that is needed.
     """
     file = find_task_file(typed)
     if file is None or not file.is_file() or not plan_edits(file):
         return
-    if (spec := find_current_spec(models, read_task_name(str(file)))) is None:
+    if (spec := find_current_spec(connect(), read_task_name(str(file)))) is None:
         return
     # A trainer's code is its program, so an edit would need a new approval.
     may_write = spec.trainer is None or Code.of_file(file).sha256 != spec.trainer.code

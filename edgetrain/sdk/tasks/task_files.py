@@ -52,7 +52,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
         session.check_task(typed)
         return
     if is_file(typed):
-        migrate_task_file(federation.models, typed, note)
+        migrate_task_file(lambda: federation.models, typed, note)
     # None unless the task is given as a file or comes from an installed package. Only those are built again.
     task = find_external_task(typed, note)
     # Devices, sites and trainers bring their own data, so the task may never have had an import.
@@ -102,7 +102,7 @@ def build_without_import(
     federation = session.federation
     note = session.reporter.note
     if task is None and is_file(typed):
-        migrate_task_file(federation.models, typed, note)
+        migrate_task_file(lambda: federation.models, typed, note)
     # A built-in task, or a file in the current folder that is given by its name, is built only if it has no program.
     task = task or find_external_task(typed, note)
     if (
@@ -147,7 +147,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
     from edgetrain.tasks.registry import find_external_task, task_names
 
     if is_file(typed):
-        migrate_task_file(connect().models, typed, note)
+        migrate_task_file(lambda: connect().models, typed, note)
     task = find_external_task(typed, note)
     if task is not None and task.is_trainer:
         raise UsageError(without_central(task.name))

@@ -231,7 +231,7 @@ def test_fewer_examples_are_not_mistaken_for_recognising_clients(tmp_path, monke
     (tmp_path / "steps.py").write_text(
         "from edgetrain import Trees\nfrom edgetrain.contracts import TensorSpec\n"
         "kind, labels, x = 'regression', ('y',), TensorSpec(name='x', shape=(1,))\n"
-        f"learner = Trees(depth=3, min_examples={5 if has_own_levels else 290})"
+        f"learner = Trees(version=1, depth=3, min_examples={5 if has_own_levels else 290})"
     )
     inputs = np.random.default_rng(0).random((4, 200, 1))
     data = {f"c{at}": (x + at, 0 * x + at % 2) if has_own_levels else (x, x.round()) for at, x in enumerate(inputs)}

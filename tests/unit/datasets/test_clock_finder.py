@@ -143,13 +143,14 @@ def test_numbers_that_only_begin_like_dates_stay_numbers(tmp_path, header, first
 def test_a_stored_task_reads_digits_as_numbers(tmp_path):
     path = write_log(tmp_path / "log.csv", "time", range(2024010100, 2024010120))
     stored = Windows(channels=("heat",), rate=1, length=8, hop=1, time_unit="s")
-    assert "has_short_dates" not in stored.to_json()
+    assert stored.to_json()["has_short_dates"] is False
     seconds, _ = RowParser(stored, Counter()).order_whole(read_table(path, Reading()))
     assert seconds.tolist() == [*range(2024010100, 2024010120)]
 
 
 def test_a_plus_in_the_name_of_one_column_needs_no_feature():
-    assert not Windows(channels=("heat",), rate=1, length=8, hop=1, time_column="Time (UTC+1)").list_features()
+    settings = Windows(channels=("heat",), rate=1, length=8, hop=1, time_column="Time (UTC+1)", label_at="mean")
+    assert not settings.list_features()
 
 
 def test_a_stream_reads_digits_row_by_row_and_a_saved_window_keeps_its_seconds(tmp_path):

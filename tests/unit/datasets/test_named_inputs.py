@@ -1,5 +1,6 @@
 """Names decide which input of a model a number is, and owners' spellings mean the same, at every entrance."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import numpy as np
@@ -121,11 +122,15 @@ def test_an_approved_program_without_these_names_is_kept_until_its_task_changes(
     task = task_with(label_column="lost")
     federation = memory_federation()
     built = building.load_or_build(task)
-    earlier, _ = store_build(federation, task, built, print)
+    spec = built.spec.model_copy(update={"format": 1})
+    stored = replace(
+        built, program_id="stored", spec=spec, files={**built.files, "task.json": spec.model_dump_json().encode()}
+    )
+    earlier, _ = store_build(federation, task, stored, print)
     for sha256, is_kept in ((earlier.task_sha256, True), ("0" * 64, False)):
         use_program(federation.models, earlier.model_copy(update={"task_sha256": sha256}))
         upload_build(federation, task, built, "loans", print)
-        assert (current_program(federation.models, task.name).program_id == built.program_id) == is_kept
+        assert (current_program(federation.models, task.name).program_id == "stored") == is_kept
 
 
 # --- yes and no

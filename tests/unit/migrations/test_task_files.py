@@ -59,7 +59,7 @@ def models(tmp_path):
 
 def rebuild(models, **options):
     notes = []
-    migrate_task_file(models, str(FILE), notes.append)
+    migrate_task_file(lambda: models, str(FILE), notes.append)
     task = get_task_lazily(str(FILE))
     return complete_build(models, task, build_program(task), None, **options), notes
 

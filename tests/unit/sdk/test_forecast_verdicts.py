@@ -27,7 +27,7 @@ from tests.helpers import linear
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC
 
-WINDOWS = Windows(channels=("kwh",), rate=1 / 3600, length=168, hop=1, ahead=1)
+WINDOWS = Windows(channels=("kwh",), rate=1 / 3600, length=168, hop=1, ahead=1, version=1)
 LOAD = SPEC.model_copy(
     update={
         "kind": "regression",

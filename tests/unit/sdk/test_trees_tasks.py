@@ -144,18 +144,18 @@ def test_version_2_starts_from_version_1_but_not_the_other_way_round():
         plan_carry(new, old)
 
 
-def test_only_later_versions_are_named_in_the_program_and_required_of_clients():
+def test_the_version_is_named_in_the_program_and_later_ones_are_required_of_clients():
     for version, wanted in ((1, []), (2, ["trees_2"]), (3, ["trees_3"])):
         learner = build_spec(version=version).learner
         terms = RoundTerms.model_construct(settings=ClientSettings(), learner=learner)
-        assert ("version" in learner.settings) == (version > 1)
+        assert learner.settings["version"] == version
         assert [name for name in list_required_features(terms) if name.startswith("trees_")] == wanted
         assert find_reason_to_decline(list_required_features(terms)) is None
 
 
 def test_trees_start_only_from_trees():
     spec = build_spec()
-    assert not plan_carry(spec, build_spec(more="learner = Trees(depth=2)")).changes
+    assert not plan_carry(spec, build_spec(more="learner = Trees(depth=2, version=1)")).changes
     with pytest.raises(CannotCarry, match="it has a network, and the task now has trees"):
         plan_carry(spec.model_copy(update={"learner": None}), spec)
 

@@ -196,7 +196,8 @@ def read_time(row, windows):  # on the clock that the row shows
     cells = [row[name] if name in row or not name.isdigit() else [*row.values()][int(name) - 1] for name in names]
     parts = [str(cell).strip().lower().removesuffix(".0") for cell in cells]
     text = " ".join([part.removesuffix(" 00:00:00") for part in parts])
-    if re.fullmatch(r"[\d.]+", text) and text.count(".") < 2 and not windows["has_short_dates"]:
+    is_short = windows["has_short_dates"] and re.fullmatch(r"[12]\d{3}(\d\d){0,2}|(19|20)\d{8}(\d\d){0,2}", text)
+    if re.fullmatch(r"[\d.]+", text) and text.count(".") < 2 and not is_short:
         unit = next(unit for unit in (1, 1e3, 1e6, 1e9) if float(text) / unit < 2.2e9)
         return datetime(1970, 1, 1) + timedelta(seconds=float(text) / unit)
     text = re.sub(r"(?<=:\d\d)([.,]\d+)? ?(z|utc|[-+]\d\d:?\d\d)?$", "", text)

@@ -38,7 +38,7 @@ def test_sensors_with_rows_and_clocks_of_their_own_get_the_fastest_rate_and_no_c
     fast = LOG.drop(columns="T").assign(elapsed=ROWS / 50)
     slow = LOG.drop(columns="a").assign(time=LOG.time + 7, elapsed=ROWS / 50 - 0.1)[::2]
     settings = read_settings(propose(pd.concat([fast, slow]).sort_values("time"), window="1s", hop="200ms"))
-    assert settings == Windows(channels=("a", "T"), rate=50, length=50, hop=10, time_unit="ms")
+    assert settings == Windows(channels=("a", "T"), rate=50, length=50, hop=10, time_unit="ms", label_at="mean")
 
 
 def test_the_fastest_sensor_is_found_behind_all_rows_of_a_slow_one(propose):
@@ -56,7 +56,7 @@ def test_neither_a_temperature_nor_a_counter_is_taken_for_the_clock(propose):
     with pytest.raises(UsageError, match="--time-column with its name, or --rate"):
         propose(LOG.assign(time=ROWS), window="1s")
     settings = read_settings(propose(LOG.assign(time=ROWS), window="1s", rate="20"))
-    assert settings == Windows(channels=("a", "T"), rate=20, length=20, hop=10, time_column=None)
+    assert settings == Windows(channels=("a", "T"), rate=20, length=20, hop=10, time_column=None, label_at="mean")
 
 
 def test_a_task_with_bounds_is_the_same_for_other_readings_and_its_windows_do_not_overlap(propose):

@@ -14,7 +14,7 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs import Windows
 from edgetrain.tasks.example_identity import hash_rows
 
-SETTINGS = Windows(channels=("a",), rate=10, length=16, hop=8)
+SETTINGS = Windows(channels=("a",), rate=10, length=16, hop=8, label_at="mean")
 NO_TEST = HoldOut(0)
 
 

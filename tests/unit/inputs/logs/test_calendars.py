@@ -206,7 +206,7 @@ def test_days_with_many_absent_rows_are_still_days():
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"steps": "days"}, "need version=2"),
+        ({"steps": "days", "version": 1}, "need version=2"),
         ({"version": 2, "steps": "months"}, "expected a rate of 1 / .2629746"),
         ({"version": 2, "steps": "months", "rate": 1 / MONTH, "working_days": ("Mon",)}, "for daily logs"),
     ],

@@ -17,7 +17,7 @@ from edgetrain.tables import Columns, Number
 labels = ("y",)
 kind = "regression"
 columns = Columns(*(Number(f"x{number}") for number in range(20)))
-learner = Trees(l2=0, min_gain=0, learning_rate=1)
+learner = Trees(version=1, l2=0, min_gain=0, learning_rate=1)
 """
 
 

@@ -23,7 +23,7 @@ from edgetrain.tables import Columns, Number
 labels = ("claims",)
 kind = "regression"
 columns = Columns(Number("power"), Number("years"))
-learner = Trees()
+learner = Trees(version=1)
 """
 
 
