@@ -140,7 +140,7 @@ for name in ("coco", "yolo"):
     count(name, (8, 8, 3), (4, 6), loss="centres")
 write("dates/a.csv", "day,label\\n1 Mar 2024,cat\\n2 Mar 2024,dog\\n3 Mar 2024,dog\\n")
 columns = {"columns": [{"kind": "date", "name": "day", "parts": ["weekday"]}], "missing": []}
-count("dates", (2,), preprocessing={"table_columns": columns})
+count("dates", (2,), input_spec={"columns": columns})
 print("workbook", len(read_table(pathlib.Path(sys.argv[2]), Reading())) > 0)
 """  # noqa: E501
 
