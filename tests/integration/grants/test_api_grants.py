@@ -288,7 +288,7 @@ class Callers:
         from_live = {"task": DIGITS, "run_id": f"from-live-{number}", "base_version": "live"}
         self._ask("LaunchRun", "POST", "/runs", json=from_live, headers=self.administrator)
         self._ask("ListTasks", "GET", "/tasks", headers=self.contributor)
-        browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10"
+        browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10&features=task_format_2"
         self._ask("GetNextTask", "GET", browser, headers=self.contributor)
         with refusal_of("GetNextTask"):
             ticket = next_ticket(device, DIGITS)

@@ -256,7 +256,7 @@ def test_imports_sites_and_devices_read_the_same_examples_and_hold_out_whole_fil
     device = DataFolder(folder, print).examples(spec)
     assert sorted(device.x[:, 0]) == sorted(trained + tested)
     assert device.y["y"].tolist() == (device.x[:, 0] >= 200).tolist()
-    assert list_program_features(spec) == ("input_beads",)
+    assert list_program_features(spec) == ("task_format_2", "input_beads")
 
 
 def test_a_file_keeps_its_earlier_side_with_another_seed(task):

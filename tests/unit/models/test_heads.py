@@ -143,7 +143,7 @@ def test_earlier_clients_can_read_the_task_and_get_no_work():
     stored = json.loads(SPEC.model_dump_json())
     assert "heads" not in stored
     assert TaskSpec.model_validate(stored) == SPEC
-    assert list_program_features(SPEC) == ("heads",)
+    assert list_program_features(SPEC) == ("task_format_2", "heads")
 
 
 def test_each_head_has_its_metrics_also_from_the_sum_of_tallies():

@@ -111,7 +111,7 @@ def test_requests_are_bounded_and_rounds_need_the_feature():
     spec = spec_of((4096,), "ab", table_columns=Columns(Text("note")).to_json())
     interface = describe_interface(spec)
     assert (interface.most_instances, interface.example) == (2048, {"note": "A few words"})
-    assert {*list_program_features(spec)} == {"text_columns"} <= FEATURES
+    assert {*list_program_features(spec)} == {"task_format_2", "text_columns"} <= FEATURES
 
 
 def test_buckets_match_only_if_their_number_stays():

@@ -63,7 +63,7 @@ def test_trainings_and_clients_compute_only_new_images_and_learn_the_same_withou
     assert count_computed() == 3 * 2 + 2 + 2
     fitted = train(4, "more")
     assert count_computed() == 2 * 2
-    assert {*list_program_features(fitted.spec)} == {"rounded_features"} <= FEATURES
+    assert {*list_program_features(fitted.spec)} == {"task_format_2", "rounded_features"} <= FEATURES
 
     halves = halves_of(fitted.model)
     body = export_program(halves.head, fitted.spec, front=halves.front)

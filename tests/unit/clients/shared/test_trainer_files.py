@@ -92,5 +92,5 @@ def test_a_server_that_outlives_its_copy_restores_a_file_from_the_new_one(owner:
 @pytest.mark.parametrize("owner", ["device"], indirect=True)
 def test_earlier_clients_get_no_work_with_files_and_no_field_for_them(owner: Owner, tmp_path: Path) -> None:
     specs = (built_from(file).spec for file in (tmp_path / "app/toy.py", trainer_in(tmp_path / "plain", "")))
-    assert list(map(list_program_features, specs)) == [("trainer_2",), ()]
+    assert list(map(list_program_features, specs)) == [("task_format_2", "trainer_2"), ("task_format_2",)]
     assert "files" not in owner.client.cloud.open_round().model_dump()

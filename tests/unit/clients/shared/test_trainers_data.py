@@ -244,4 +244,4 @@ def test_clients_of_the_first_trainers_get_no_work_that_they_would_misread(tmp_p
     features = [
         list_program_features(built_reader(tmp_path, more).spec) for more in ("", arrays % "round", arrays % "seed")
     ]
-    assert [*features, list_program_features(SPEC)] == [("trainer_2",), ("trainer_2",), (), ()]
+    assert [*features, list_program_features(SPEC)] == [("task_format_2", "trainer_2")] * 2 + [("task_format_2",)] * 2

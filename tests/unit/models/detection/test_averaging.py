@@ -39,8 +39,8 @@ def test_a_threshold_moves_no_box(min_score):
 def test_only_such_a_task_needs_upgraded_clients():
     plain, averaging = (task_spec(task, "m", ()) for task in (Detection(), Averaging()))
     assert "average_" not in plain.model_dump_json() + detector_of(plain, 12).model_dump_json()
-    assert list_program_features(plain) == ()
-    assert {*list_program_features(averaging)} == {"average_boxes"} <= FEATURES
+    assert list_program_features(plain) == ("task_format_2",)
+    assert {*list_program_features(averaging)} == {"task_format_2", "average_boxes"} <= FEATURES
 
 
 def test_the_large_models_average_and_the_small_ones_do_not():

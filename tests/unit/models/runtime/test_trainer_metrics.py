@@ -245,4 +245,4 @@ def evaluate(weights, x, y):
 
 
 def test_earlier_clients_get_no_task_with_a_metric_that_they_do_not_know() -> None:
-    assert list_program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("dice",)
+    assert list_program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("task_format_2", "dice")

@@ -110,7 +110,7 @@ def test_only_its_holder_learns_the_outcome_of_a_ticket(mixed: Mixed, route: Rou
 def test_the_golden_event_is_answered(mixed: Mixed, route: Route) -> None:
     event = json.loads((EVENTS / "get_outcome.json").read_text())
     claims = event["requestContext"]["authorizer"]["jwt"]["claims"]
-    asked = Request(query=f"task=toy&examples=10&browser={'0' * 16}", claims=claims)
+    asked = Request(query=f"task=toy&examples=10&features=task_format_2&browser={'0' * 16}", claims=claims)
     ticket = get_next_task(mixed.contributors.rounds, asked).body
     assert isinstance(ticket, Ticket)
     event |= {"pathParameters": {"id": ticket.round_id}, "rawQueryString": f"ticket={ticket.ticket}"}
