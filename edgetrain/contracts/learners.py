@@ -8,10 +8,11 @@ task's file sets the `LearnerSettings`, from which a build derives the `LearnerS
 
 from typing import ClassVar, Final, Literal
 
-from pydantic import Field
+from pydantic import Field, ValidationInfo, field_serializer, field_validator
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, optional
+from edgetrain.migrations.records.task_spec import read_learner_settings, write_learner_settings
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
@@ -99,12 +100,15 @@ NETWORK: Final = "network"
 LEARNER_NAMES: Final = (Trees.name, Linear.name)
 
 
+_Settings = dict[str, bool | int | float | str | None]
+
+
 class LearnerSpec(Contract):
     """A task's learner, and the size of its updates."""
 
     name: Identifier
     # The fields of the learner's `LearnerSettings`.
-    settings: dict[str, bool | int | float | str | None] = Field(default_factory=dict)
+    settings: _Settings = Field(default_factory=dict, validate_default=True)
     sums: int = Field(ge=1, le=limits.MAX_SUMS, description="The number of integers in an update.")
     max_term: int = Field(
         ge=1, le=limits.MAX_TERM, description="The largest magnitude that one example adds to one of them."
@@ -112,6 +116,15 @@ class LearnerSpec(Contract):
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS, description="A run's default.")
     max_rounds: int | None = optional("Set if further rounds would add nothing.", ge=1)
     is_standalone: bool = Field(default=False, description="Whether the model is the learner's own, and no network.")
+
+    @field_validator("settings")
+    @classmethod
+    def _read_settings(cls, settings: _Settings, info: ValidationInfo) -> _Settings:
+        return read_learner_settings(info.data.get("name"), settings)
+
+    @field_serializer("settings")
+    def _write_settings(self, settings: _Settings) -> _Settings:
+        return write_learner_settings(self.name, settings)
 
     @property
     def max_examples(self) -> int:

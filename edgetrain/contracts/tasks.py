@@ -352,7 +352,7 @@ class TaskSpec(Contract):
                 no client setting, its name and its own settings. None if the task has neither.
         """
         if self.learner is not None:
-            return {"learner": self.learner.name, **self.learner.settings}
+            return {"learner": self.learner.name, **self.learner.model_dump()["settings"]}
         if self.trainer is None:
             return None
         # The parameters of the trainer's `train` decide which client settings reach it.

@@ -180,7 +180,7 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     if terms.learner is not None:
         choices.add(LEARNER + terms.learner.name)
         # A learner's settings have `version` only if it is not the first.
-        if terms.learner.name == Trees.name and "version" in terms.learner.settings:
+        if terms.learner.name == Trees.name and terms.learner.settings["version"] != 1:
             choices.add(TREES_2 if terms.learner.settings["version"] == 2 else TREES_3)
     # The row of a round for devices has the terms, and also the features of its program (`list_program_features`).
     if isinstance(terms, OpenRound):

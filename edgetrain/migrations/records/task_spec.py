@@ -69,9 +69,6 @@ def read_task_spec(stored: Any) -> Any:
         spec["input_spec"] = described
     if entries.get(_AVERAGE_BOXES) is True:
         spec["averages_boxes"] = entries.pop(_AVERAGE_BOXES)
-    match spec.get("learner"):
-        case {"name": "trees", "settings": dict(settings)} as learner:
-            spec["learner"] = learner | {"settings": _fill(settings, FIRST_TREES)}
     return spec | {"preprocessing": entries}
 
 
@@ -102,8 +99,6 @@ def write_task_spec(fields: Json) -> Json:
     stow(defaults, _OF_DEFAULTS)
     if any("cell" in step or "gradient_scale" in step for step in spec["plan"]):
         stow(spec, ("plan",))
-    if spec["learner"] is not None and spec["learner"]["name"] == "trees":
-        spec["learner"] = spec["learner"] | {"settings": _strip(spec["learner"]["settings"], FIRST_TREES)}
     if spec["kind"] == "classification" or spec["loss"] == "centres":
         del spec["kind"]
     if "x" not in spec:  # its trainer reads its own data
@@ -114,6 +109,16 @@ def write_task_spec(fields: Json) -> Json:
 def read_input_kind(entry: Json) -> Json:
     """Return the settings of a kind of input with those that format 1 has left out, also in an `onnx.json`."""
     return _fill(entry, _OMITTED_OF_WINDOWS) if entry.get("kind") == "logs" else entry
+
+
+def read_learner_settings(name: object, settings: Json) -> Json:
+    """Return a learner's settings, in a `task.json` or a round's terms, with the version of trees that name none."""
+    return _fill(settings, FIRST_TREES) if name == "trees" else settings
+
+
+def write_learner_settings(name: str, settings: Json) -> Json:
+    """Leave out version 1 of trees, because clients of 0.8 take any stated version for a later one."""
+    return _strip(settings, FIRST_TREES) if name == "trees" else settings
 
 
 def _fill(settings: Json, omitted: Json) -> Json:

@@ -34,6 +34,8 @@ def has_same_model(
         is_same_spec = _describe(old, new) == _describe(new, new)
         if not is_same_spec or stored[old.program_file] != built[new.program_file]:
             return False
+    if stored[keys.WEIGHTS_FILE] == built[keys.WEIGHTS_FILE]:
+        return True
     before, now = (weights.decode(files[keys.WEIGHTS_FILE]) for files in (stored, built))
     # Another release of TensorFlow may round differently.
     return before.keys() == now.keys() and all(np.allclose(before[name], now[name], atol=1e-6) for name in before)

@@ -303,8 +303,8 @@ def licence_files(model: Any) -> dict[str, bytes]:
 def collect_notices(model: Any) -> dict[str, bytes]:
     """Return the files with the notices of a model's pretrained networks, by their names in a program.
 
-    `LICENSE` has the notices that are attached to layers, and counts for the program's id. A copy or a part of a
-    backbone adds only `NOTICES`, which does not count, so that stored programs keep their ids.
+    `LICENSE` has the notices that are attached to layers, and counts for the program's id. A part of a backbone
+    adds only `NOTICES`, which does not count.
     """
     from edgetrain.tasks.keras_internals import layers_within
 

@@ -7,12 +7,14 @@ import pytest
 from pydantic import ValidationError
 
 from edgetrain import Trees
-from edgetrain.contracts import PlanStep, TaskSpec
+from edgetrain.contracts import ClientSettings, PlanStep, TaskSpec
 from edgetrain.contracts.plans import PlannedCell
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.sites.data import SiteData
 from edgetrain.contracts.sites.divisions import Division
+from edgetrain.contracts.terms import RoundTerms
 from edgetrain.federated.learners.registry import create_learner
+from edgetrain.federated.protocol.features import list_required_features
 from edgetrain.inputs import Windows
 from edgetrain.inputs.declarations import describe_encoding, find_served_settings, find_settings
 from edgetrain.models.inference.interfaces import describe_interface
@@ -74,6 +76,9 @@ def test_stored_trees_without_a_version_have_the_first():
     spec = TaskSpec.model_validate(stored)
     assert (Trees(**spec.learner.settings).version, Trees().version) == (1, 3)
     assert spec.model_dump(mode="json") == stored
+    terms = RoundTerms.model_construct(settings=ClientSettings(), learner=spec.learner)
+    assert not [name for name in list_required_features(terms) if name.startswith("trees_")]
+    assert spec.learner.model_dump() == stored["learner"], "as a ticket has it for a device of 0.8"
     assert create_learner(read("pumps")).settings.version == 2
 
 

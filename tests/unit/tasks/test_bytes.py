@@ -1,4 +1,4 @@
-"""An unchanged task keeps its files, which sites have approved. Only another TensorFlow may change them."""
+"""A change of a built-in task's files is deliberate, because sites have to approve a program that is built again."""
 
 import hashlib
 
@@ -34,11 +34,11 @@ PROGRAMS = {
     ),
     ("detection", "centrenet"): (
         "0e354cbc5f3dfceda5d703b4d21f4c5f7afef982426e239ae71a90c23b4d6e8b",
-        "a7556919dd131981de88f8ba0618efe4a897b7a0ba7f20ba4327c869dc13b796",
+        "631dae269a13e50cd38d24ec4fe6434b5aee983ac89eff989fea724406612e5a",
     ),
     ("detection", "mobilenet"): (
         "654a5e929bc5703b23acdfc8b21b7b341d030d3fc1c0de5a287ef61952369bba",
-        "cf971b6f5db67c07553d581be4b52f71252e4e23b380041c1015a369bb4ddfd1",
+        "1d398b9da4b24a292a71b077851683c1fb2bae622fe6b344ecde618ef2acdb94",
     ),
 }
 

@@ -6,7 +6,6 @@ from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.building import collect_notices, licence_files
-from edgetrain.tasks.compiler.built_programs import program_id_of
 from edgetrain.tasks.compiler.converting import Signature, program_of
 from edgetrain.tasks.compiler.half_precision import halve_kernels, shrink_file
 from edgetrain.tasks.copies import copy_of
@@ -82,10 +81,10 @@ def test_a_constant_of_one_number_is_stored_once(repeats, shrinks):
     np.testing.assert_array_equal(answer(shrink_file(file)), answer(file))
 
 
-def test_a_copied_backbone_keeps_its_notice_and_its_programs_id():
+def test_a_copied_backbone_has_the_notice_of_its_original():
     from keras import Input, Sequential, layers
 
     EFFICIENTNET.mark(backbone := Sequential([Input((2,)), layers.Dense(2)]))
     copy = copy_of(backbone, (2,))
     assert licence_files(copy) == collect_notices(backbone) == {"LICENSE": backbone.licence}
-    assert program_id_of(collect_notices(copy)) == program_id_of({})
+    assert collect_notices(copy) == collect_notices(backbone)
