@@ -103,6 +103,9 @@ class OnServer(WithPolicy):
         courier._call = lambda _, call: call(self)
         work_once(store, courier, Worker(store, in_folders(file.parent), load=self.client._load), policy)
 
+    def describe_program(self, _task: str, _program: str) -> None:
+        """Answer as the API does for a program that is no longer the task's current one."""
+
     def site_work(self, _: str | None) -> SiteTicket:
         ticket: Ticket = self.client.cloud.ticket
         terms = SiteTerms(work="train", task="toy", run_id=ticket.run_id, round=ticket.round, sites=("porch", "b"))

@@ -42,14 +42,14 @@ def test_a_declaration_of_a_later_version_asks_for_an_upgrade(changes):
 
 def test_only_new_kinds_leave_out_earlier_clients():
     features = [list_program_features(declare(settings)) for settings in (Arrays(), Images(), Sound(), LOG)]
-    assert features == [(), (), ("input_audio",), ("input_logs",)]
+    assert [{*one} - {"task_format_2"} for one in features] == [set(), set(), {"input_audio"}, {"input_logs"}]
     assert not any(map(find_reason_to_decline, features))
 
 
 @pytest.mark.parametrize(("change", "name"), [({"ahead": 1}, "forecasts"), ({"label_at": "end"}, "label_at_end")])
 def test_later_settings_of_logs_are_features(change, name):
     features = list_program_features(declare(LOG.model_copy(update=change)))
-    assert {*features} == {"input_logs", name}
+    assert {*features} == {"task_format_2", "input_logs", name}
     assert find_reason_to_decline(features) is None
 
 
