@@ -813,7 +813,7 @@ export const DeviceModelEntry = record({
   seen_at: optional(anyText),
   is_absent: orElse(flag, false),
   upgrade_for: optional(number),
-  lacks: optional(oneOf("edgetrain", "onnxruntime", "learners", "text_columns", "input_kind", "average_boxes", "thresholds", "shaped_numbers", "many_objects")),
+  lacks: optional(anyText),
 });
 export type DeviceModelEntry = Read<typeof DeviceModelEntry>;
 
