@@ -101,7 +101,9 @@ def test_the_rounds_of_enrolled_devices_admit_browsers_only_for_handwriting(flee
     fleet.select(1)
     request = InviteDevicesRequest(run_id=RUN, round=1, task_token="token")
     invite_devices(fleet.stores, fleet.waiting, request, clock=fleet.clock)
-    of_a_browser = Request(query=f"task=toy&examples=10&features=task_format_2&browser={BROWSER}", claims={"sub": "ada"})
+    of_a_browser = Request(
+        query=f"task=toy&examples=10&features=task_format_2&browser={BROWSER}", claims={"sub": "ada"}
+    )
     assert get_next_task(fleet.contributors.rounds, of_a_browser).status == (200 if is_handwriting else 204)
     assert fleet.contributors.ticket("d-north", "toy") is not None
 
