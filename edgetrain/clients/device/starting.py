@@ -411,7 +411,8 @@ def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, 
 def alone(file: Path, what: str, remedy: str = "") -> Iterator[None]:
     """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
     # A file in a read-only folder can be locked, too.
-    with file.open("r" if file.exists() and not os.access(file, os.W_OK) else "w") as handle:
+    is_read_only = file.exists() and not os.access(file, os.W_OK)
+    with file.open() if is_read_only else file.open("w") as handle:
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
