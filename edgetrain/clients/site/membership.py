@@ -41,8 +41,7 @@ def join(store: ObjectStore, http: Http, policy: SitePolicy, code: str, wake: st
             http, check_api_url(policy.api or ""), code, read_private(store.get(layout.KEY_FILE)), wake, is_site=True
         )
     except ApiRefused as error:
-        # An API of an earlier release words its refusal for a device, so its advice is replaced by that for a site.
-        raise SiteInvalid(advise_site_after_earlier_refusal(str(error))) from error
+        raise SiteInvalid(str(error)) from error
     AuditLog(store).append(
         AuditRecord(event="joined", policy=policy.sha256, reason=f"as {identity.name} at {identity.api}")
     )

@@ -29,7 +29,7 @@ NOISY_BYTES: Final = 8
 Nonce = Annotated[str, Field(pattern=r"^[0-9a-f]{32}$")]
 #: The version of a seed's context. Version 1 does not include the bytes of a masked number.
 MasksVersion = Literal[1, 2]
-#: The newest version, which a keeper of this release reports in its `KeeperTerms`.
+#: The newest version, which the keeper reports in its `KeeperTerms`.
 MASKS_VERSION: Final = 2
 
 
@@ -58,10 +58,7 @@ def too_few_masked(count: int, fewest: int) -> str:
 
 
 class KeeperTerms(Contract):
-    """A keeper's public key, the smallest cohort that its owner allows, and the newest context that it knows.
-
-    Earlier keepers name only their key.
-    """
+    """A keeper's public key, the smallest cohort that its owner allows, and the newest context that it knows."""
 
     key: KeeperKey
     fewest: int = Field(default=2, ge=2)

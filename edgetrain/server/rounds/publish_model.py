@@ -17,10 +17,9 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Any
 
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
-    TABLE_COLUMNS,
     DetectorSpec,
     EvaluatedRound,
     FileEntry,
@@ -46,7 +45,7 @@ from edgetrain.federated.privacy.example_origins import add_example_lineage
 from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode_as_views, encode
-from edgetrain.models.detection.centres import MIN_SCORE, count_max_detections
+from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.evaluation.kept_thresholds import record_thresholds, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
@@ -93,7 +92,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     lineage = lineage.with_results(quality).with_private_results(scored.private_results)
     choice = read_round_choice(stores.runs, run, row)
     lineage = _add_privacy(lineage, run, kept_round, files).with_choice(choice)
-    if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
+    if run.trains_at_owners and spec.input_spec.columns is not None:
         # The empty reference says that nobody has described the training data, so the task's scales may not be theirs.
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
     version = stores.state_table.claim_version(run.task, owner)
@@ -269,7 +268,7 @@ def _build_version_files(
         if (test := make_self_test(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = _complete_detector(read_built(keys.DETECTOR_FILE), spec, min_score)
+            files[keys.DETECTOR_FILE] = _complete_detector(read_built(keys.DETECTOR_FILE), min_score)
     if stores.runs.find(reference := keys.round_reference(run.run_id, last.results_round)) is not None:
         files[keys.REFERENCE_FILE] = stores.runs.get(reference)
     # Both are stored as the version's LICENSE. NOTICES comes last and wins: a program has it only if its own LICENSE
@@ -280,15 +279,11 @@ def _build_version_files(
     return files
 
 
-def _complete_detector(detector: bytes, spec: TaskSpec, min_score: float | None) -> bytes:
-    """Return a detector's JSON description with the limit by which it was measured, and with `min_score` if given."""
-    changes: dict[str, float] = {} if min_score is None else {"min_score": min_score}
-    # A stored program may have been built with the usual limit, although its task has room for more.
-    if (max_detections := count_max_detections(spec)) > limits.USUAL_DETECTIONS:
-        changes["max_detections"] = max_detections
-    if not changes:
+def _complete_detector(detector: bytes, min_score: float | None) -> bytes:
+    """Return a detector's JSON description, with `min_score` if one is given."""
+    if min_score is None:
         return detector
-    chosen = DetectorSpec.model_validate_json(detector).model_copy(update=changes)
+    chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
     return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 

@@ -5,8 +5,7 @@ import pandas as pd
 import pytest
 
 from edgetrain.common.reporter import SILENT
-from edgetrain.contracts import TensorSpec
-from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.contracts import InputSpec, TensorSpec
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated.protocol.features import find_reason_to_decline, list_program_features
 from edgetrain.inputs import Arrays, Images, Sound, Windows
@@ -19,18 +18,19 @@ from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.predictors import spec_for
 from tests.helpers.fakes.tasks import edited
 
-LOG = Windows(channels=("a", "b"), rate=10, length=10, hop=10)
+LOG = Windows(channels=("a", "b"), rate=10, length=10, hop=10, label_at="mean")
 TREES = """from edgetrain import Trees, TensorSpec, inputs, tables
 labels, learner, x = ("a", "b"), Trees(), TensorSpec(name="x", shape=(1,))
 """
 
 
 def declare(settings, **changes):
-    return spec_for(settings.shape or (49, 10, 1), ("a", "b"), **{INPUT_KIND: settings.to_json() | changes})
+    return spec_for(settings.shape or (49, 10, 1), ("a", "b"), input_kind=settings.to_json() | changes)
 
 
 def test_only_a_task_that_declares_nothing_is_guessed():
-    assert find_kind(spec_for((49, 10, 1), ("a", "b"), input="the user's own entry")).name == "images"
+    own = spec_for((49, 10, 1), ("a", "b")).model_copy(update={"preprocessing": {"input": "the user's own entry"}})
+    assert find_kind(own).name == "images"
     assert find_kind(declare(Arrays())).name == "arrays"
 
 
@@ -42,19 +42,19 @@ def test_a_declaration_of_a_later_version_asks_for_an_upgrade(changes):
 
 def test_only_new_kinds_leave_out_earlier_clients():
     features = [list_program_features(declare(settings)) for settings in (Arrays(), Images(), Sound(), LOG)]
-    assert features == [(), (), ("input_audio",), ("input_logs",)]
+    assert [{*one} - {"task_format_2"} for one in features] == [set(), set(), {"input_audio"}, {"input_logs"}]
     assert not any(map(find_reason_to_decline, features))
 
 
 @pytest.mark.parametrize(("change", "name"), [({"ahead": 1}, "forecasts"), ({"label_at": "end"}, "label_at_end")])
 def test_later_settings_of_logs_are_features(change, name):
     features = list_program_features(declare(LOG.model_copy(update=change)))
-    assert {*features} == {"input_logs", name}
+    assert {*features} == {"task_format_2", "input_logs", name}
     assert find_reason_to_decline(features) is None
 
 
 def test_data_stay_valid_if_a_task_declares_a_kind_without_settings():
-    stored = derive_encoding(edited().changed(preprocessing={INPUT_KIND: Arrays().to_json()})).model_dump()
+    stored = derive_encoding(edited().changed(input_spec=InputSpec(kind=Arrays().to_json()))).model_dump()
     assert stored == derive_encoding(edited()).model_dump()
     assert stored.keys() == {"version", "labels", "x", "y"}
 
@@ -83,7 +83,7 @@ def test_a_base_version_needs_inputs_with_the_same_meaning():
 
 
 def test_dataframes_are_cut_into_windows_and_so_is_their_test_set():
-    task = edited(("a", "b"), x=TensorSpec(name="x", shape=LOG.shape), preprocessing={INPUT_KIND: LOG.to_json()})
+    task = edited(("a", "b"), x=TensorSpec(name="x", shape=LOG.shape), input_spec=InputSpec(kind=LOG.to_json()))
     log = pd.DataFrame({"b": 1, "a": np.arange(50), "label": "b"})
     given = gather_arguments(task=task, data={"anna": log[:30]}, test=log[30:], rate=10)
     with task_and_data(given, SILENT) as (_, source):

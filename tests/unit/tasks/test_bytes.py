@@ -1,4 +1,4 @@
-"""An unchanged task keeps its files, which sites have approved. Only another TensorFlow may change them."""
+"""A change of a built-in task's files is deliberate, because sites have to approve a program that is built again."""
 
 import hashlib
 
@@ -6,7 +6,6 @@ import pytest
 import tensorflow as tf
 
 from edgetrain import keys
-from edgetrain.contracts import X_RANGE
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.compiler.variables import weight_specs
@@ -35,11 +34,11 @@ PROGRAMS = {
     ),
     ("detection", "centrenet"): (
         "0e354cbc5f3dfceda5d703b4d21f4c5f7afef982426e239ae71a90c23b4d6e8b",
-        "a7556919dd131981de88f8ba0618efe4a897b7a0ba7f20ba4327c869dc13b796",
+        "631dae269a13e50cd38d24ec4fe6434b5aee983ac89eff989fea724406612e5a",
     ),
     ("detection", "mobilenet"): (
         "654a5e929bc5703b23acdfc8b21b7b341d030d3fc1c0de5a287ef61952369bba",
-        "cf971b6f5db67c07553d581be4b52f71252e4e23b380041c1015a369bb4ddfd1",
+        "1d398b9da4b24a292a71b077851683c1fb2bae622fe6b344ecde618ef2acdb94",
     ),
 }
 
@@ -49,12 +48,9 @@ def sha256(body: bytes) -> str:
 
 
 def without_range(spec):
-    """Return a spec without the range of its inputs, which only sites read,
-    and which earlier versions did not write.
-    """
-    others = dict(spec.preprocessing)
-    assert others.pop(X_RANGE, None) == (None if spec.kind == "detection" else [0.0, 1.0])
-    return spec.model_copy(update={"preprocessing": others})
+    """Return a spec in format 1, without the range of its inputs, which only sites read."""
+    assert spec.input_spec.range == (None if spec.kind == "detection" else (0.0, 1.0))
+    return spec.with_input(range=None).model_copy(update={"format": 1})
 
 
 @pytest.mark.parametrize(("task", "name"), PROGRAMS)

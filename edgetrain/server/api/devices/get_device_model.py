@@ -20,9 +20,10 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DeviceModel, Rollout, Signed
 from edgetrain.errors import ObjectNotFound, RequestRefused
 from edgetrain.federated.fleet.pace import MODELS
-from edgetrain.federated.fleet.rollouts import find_lack, upgrade_advice, version_for
+from edgetrain.federated.fleet.rollouts import advise_upgrade, find_lack, version_for
 from edgetrain.federated.fleet.sleep import REPORTS_PER_STAGE, compute_stage_report_seconds, is_rollout_recent
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
+from edgetrain.migrations.protocol.features import read_features
 from edgetrain.models.inference.versions import add_attached_files
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
@@ -55,12 +56,12 @@ def get_device_model(
     version = None if rollout is None else version_for(rollout, request.caller["device"])
     pause, reporting = _choose_pace(pace, request, rollout, now().timestamp())
     refusal = partial(RequestRefused, code="not_rolled_out", retry_after=pause, headers=reporting)
-    if rollout is None or version is None:
-        raise refusal(f"no version of task {task} has been rolled out to this device yet")
-    if (lack := find_lack(rollout, request.caller["device"], request.headers)) is not None:
+    if (lack := find_lack(rollout, request.caller["device"], read_features(request.headers))) is not None:
         # The device cannot run its version. After this status it still sends its report, so the operator learns of
         # that, and the answer to the report tells the device's owner what to do.
-        raise refusal(upgrade_advice(task, version, lack))
+        raise refusal(advise_upgrade(version, lack))
+    if rollout is None or version is None:
+        raise refusal(f"no version of task {task} has been rolled out to this device yet")
     digest = hashlib.sha256(f"{version} {rollout.order.model_dump_json()}".encode()).hexdigest()
     headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE, **reporting}
     if pause is not None:
@@ -130,19 +131,15 @@ def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, versi
     That manifest lacks the names of sites, and lists the files that were attached after publishing.
 
     Raises:
-        RequestRefused: an earlier version of Edgetrain has rolled it out, and has signed it only with the names.
+        RequestRefused: the version has no signature for that manifest.
     """
     stored = catalogue.manifest_bytes(task, version, cached=False)  # as new as its signature
     public = add_attached_files(anonymize_manifest(stored), store.get)
     try:
         signature = store.get(keys.model_file(task, version, choose_signature_file(stored, public)))
     except ObjectNotFound as error:
-        # Both forms are the same, so the missing signature is not the result of an upgrade.
-        if public == stored:
-            raise
         raise RequestRefused(
-            f"version {version} of task {task} has to be signed again after an upgrade: "
-            "its operator does that with `edgetrain setup`",
+            f"version {version} of task {task} is not signed for devices: its operator has to roll out a version again",
             code="not_rolled_out",
         ) from error
     return Signed(body=public.decode(), signature=base64.b64encode(signature).decode())

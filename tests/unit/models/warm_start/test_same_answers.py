@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 from keras import layers
 
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec, TensorSpec
+from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.models.warm_start.carry import Carry, plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
@@ -18,6 +18,7 @@ from edgetrain.tasks.compiler.frozen_prefix import halves_of
 from edgetrain.tasks.compiler.planning import plan_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights, statistics_of, weight_specs
 from edgetrain.tasks.models import adapt_to_examples
+from tests.helpers.fakes.predictors import input_spec_of
 
 pytestmark = pytest.mark.tensorflow
 LOSSES = {"classification": "softmax_cross_entropy", "multilabel": "binary_crossentropy"}
@@ -29,7 +30,7 @@ IMAGES = np.random.default_rng(1).uniform(0, 255, (3, 4, 4, 3)).astype(np.float3
 class Version:
     """A model with random weights, and its `task.json`. With the loss `own` it has no plan."""
 
-    def __init__(self, labels, shape, *members, kind="classification", loss=None, **preprocessing):
+    def __init__(self, labels, shape, *members, kind="classification", loss=None, **of_input):
         self.model = keras.Sequential([keras.Input(shape), *members]) if shape else members[0]
         self.variables = program_variables(self.model)
         self.halves = halves_of(self.model)
@@ -50,7 +51,7 @@ class Version:
             statistics=statistics_of(self.model),
             labels=[*labels],
             loss=loss or LOSSES[kind],
-            preprocessing=preprocessing,
+            input_spec=input_spec_of(**of_input),
             features=self.halves and self.halves.features,
         )
         if loss is None:
@@ -102,7 +103,7 @@ def draw_table_model(rng, kind, widths, gaps):
     members = [layers.Normalization(mean=columns.means, variance=columns.variances)]
     members += [*(layers.Dense(width, activation="relu") for width in widths), layers.Dense(len(labels))]
     members += [layers.Rescaling(*scale(100)[::-1])] * (kind == "regression")
-    return Version(labels, (columns.width,), *members, kind=kind, **{TABLE_COLUMNS: columns.to_json()}), columns
+    return Version(labels, (columns.width,), *members, kind=kind, table_columns=columns.to_json()), columns
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -163,7 +164,7 @@ def test_named_inputs():
         inputs = {name: keras.Input((1,), name=name) for name in names}
         answer = layers.Dense(2)(layers.Concatenate()([inputs[name] for name in joined]))
         model = adapt_to_examples(keras.Model([*inputs.values()], answer), TensorSpec(name="x", shape=(len(names),)))
-        return Version("ab", None, model, **{INPUT_NAMES: [*names]})
+        return Version("ab", None, model, input_names=[*names])
 
     assert_same(version("pqr", "qrp"), version("srqp", "prsq"), X[:, :3], X[:, ::-1])
 
@@ -175,7 +176,7 @@ def test_named_inputs():
 def test_other_first_layers(first, loss):
     def version(labels, names, x):
         members = first(x), layers.Dense(5, activation="tanh"), layers.Dense(len(labels))
-        return Version(labels, x.shape[1:], *members, loss=loss, **{INPUT_NAMES: [*names]})
+        return Version(labels, x.shape[1:], *members, loss=loss, input_names=[*names])
 
     assert_same(version("ab", "pqr", X[:4, :3]), version("cba", "srqp", X[:, ::-1]), X[:, :3], X[:, ::-1])
 
