@@ -19,7 +19,6 @@ from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.common.p256 import new_key, private_pem, read_private
 from edgetrain.contracts import AuditRecord, SitePolicy
 from edgetrain.errors import ApiRefused, DeviceRefused, SiteInvalid
-from edgetrain.migrations.records.wordings import advise_site_after_earlier_refusal
 from edgetrain.storage.base import ObjectStore, find_record
 
 

@@ -15,7 +15,6 @@ from edgetrain import keys
 from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
-from edgetrain.migrations.deployment.stray_files import is_built_from
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import model_in_use

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
+from edgetrain.sdk.models.rewriting import renew_manifest
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, Lineage, Manifest
@@ -15,7 +16,6 @@ from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.federated.privacy.site_names import anonymize_manifest
 from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.sdk.models.rewriting import renew_manifest
 from edgetrain.storage.base import parse_record
 from tests.helpers.fakes.stores import Failing
 

@@ -43,7 +43,6 @@ from edgetrain.contracts.drift import (
     WatchRow,
 )
 from edgetrain.federated.fleet.drift import measure_change
-from edgetrain.migrations.records.wordings import is_earlier_summary_about
 from edgetrain.server.state.fleet.findings import FindingStore
 from edgetrain.storage.rows import TableRows
 

@@ -18,8 +18,6 @@ import base64
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
-from functools import partial
 
 from edgetrain import keys
 from edgetrain.common.p256 import is_signed
