@@ -1,8 +1,8 @@
-"""Detect objects in pictures by their centres. `edgetrain.tasks.compiler.lowering.centres` has papers and the loss.
+"""Detect objects in images by their centres. `edgetrain.tasks.compiler.lowering.centres` has papers and the loss.
 
-The data define the classes, and how many objects a picture may have. The small network learns from scratch, and needs
-thousands of pictures; `edgetrain.tasks.builtin.photographs` has a pretrained one. It has no batch normalisation: a
-client has too few pictures for statistics, and averaging the statistics of different cameras gives no useful ones.
+The data define the classes, and how many objects an image may have. The small network learns from scratch, and needs
+thousands of images; `edgetrain.tasks.builtin.photographs` has a pretrained one. It has no batch normalisation: a
+client has too few images for statistics, and averaging the statistics of different cameras gives no useful ones.
 """
 
 from collections.abc import Callable, Mapping
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 SIDE: Final = 96
 SMALL: Final = "centrenet"
-#: Room for objects in a picture. It is doubled until the data fit, so that similar data sets share a program.
-MOST_OBJECTS: Final = 16
+#: Room for objects in an image. It is doubled until the data fit, so that similar data sets share a program.
+MIN_OBJECTS: Final = 16
 #: Initial logit of every cell: nearly all cells are not centres, and the first steps need not learn that.
 FIRST_LOGIT: Final = -4.0
 #: Room for the objects of an image, if no import shows how full the images are.
@@ -28,17 +28,17 @@ OBJECTS_WITHOUT_DATA: Final = 64
 
 
 class Detection(Task):
-    """Pictures of any size, scaled to 96 x 96 pixels."""
+    """Images of any size, scaled to 96 x 96 pixels."""
 
     name: ClassVar[str] = "detection"
     title: ClassVar[str] = "Things in pictures (COCO's layout)"
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     x_range: ClassVar[tuple[float, float]] = (0.0, 255.0)
-    y: ClassVar[tuple[TensorSpec, ...]] = (TensorSpec(name="y", shape=(MOST_OBJECTS, OBJECT_NUMBERS)),)
+    y: ClassVar[tuple[TensorSpec, ...]] = (TensorSpec(name="y", shape=(MIN_OBJECTS, OBJECT_NUMBERS)),)
     labels: ClassVar[tuple[str, ...]] = tuple("0123456789")
     loss: ClassVar[LossName] = "centres"
     metrics: ClassVar[tuple[MetricName, ...]] = ("ap50", "ap")
-    #: Small batches: a camera has few pictures, and averaging over cameras reduces the noise.
+    #: Small batches: a camera has few images, and averaging over cameras reduces the noise.
     program_batch: ClassVar[int] = 4
     client: ClassVar[ClientSettings] = ClientSettings(
         epochs=1,
@@ -63,7 +63,7 @@ class Detection(Task):
         """Return the task with room for `most` objects, up to the limit; unchanged if its class defines `y`."""
         if not self._data_define_y and self.y is not Detection.y:
             return self
-        room = min(limits.PICTURE_OBJECTS, max(MOST_OBJECTS, 1 << (most - 1).bit_length()))
+        room = min(limits.PICTURE_OBJECTS, max(MIN_OBJECTS, 1 << (most - 1).bit_length()))
         return self._derived(y=(TensorSpec(name="y", shape=(room, OBJECT_NUMBERS)),), _data_define_y=True)
 
     def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> Task:  # noqa: ARG002 (the class defines x)
@@ -86,7 +86,7 @@ class Detection(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            f"task {self.name} has no data of its own: give pictures with `--coco`, `--voc` or `--yolo`, "
+            f"task {self.name} has no data of its own: give images with `--coco`, `--voc` or `--yolo`, "
             "a public set with `--dataset bccd`, or generate some with `--generate N`"
         )
 
@@ -107,15 +107,15 @@ class Detection(Task):
             coarse = layers.UpSampling2D(name=f"{name}_up")(conv(filters, 1, f"{name}_narrow", activation=None)(coarse))
             return layers.ReLU(name=f"{name}_relu")(layers.Add(name=name)([fine, coarse]))
 
-        picture = layers.Input(self.x.shape)
-        x = layers.Rescaling(1 / 64, -2.0, name="range")(picture)
+        image = layers.Input(self.x.shape)
+        x = layers.Rescaling(1 / 64, -2.0, name="range")(image)
         quarter = residual(conv(widths[0], 8, "stem", strides=4)(x), widths[0], "quarter")
         eighth = residual(conv(widths[1], 3, "to_eighth", strides=2)(quarter), widths[1], "eighth")
         sixteenth = conv(widths[2], 3, "sixteenth")(conv(widths[2], 3, "to_sixteenth", strides=2)(eighth))
         eighth = joined(eighth, sixteenth, widths[1], "eighth_joined")
         quarter = joined(quarter, eighth, widths[0], "quarter_joined")
         answer = answer_layer(len(self.labels))(conv(widths[0], 3, "head")(quarter))
-        return Model(picture, answer, name=SMALL)
+        return Model(image, answer, name=SMALL)
 
 
 def answer_layer(classes: int) -> "keras.Layer":

@@ -26,7 +26,7 @@ class _AllModels(Detection):
     def model_for(self, *, is_generated: bool) -> str:
         """Return the small network for generated scenes, whose digits must not be mirrored, or the pretrained one.
 
-        Pictures with boxes may choose the large one in its place (`edgetrain.models.detection.model_choice`).
+        Images with boxes may choose the large one in its place (`edgetrain.models.detection.model_choice`).
         """
         return SMALL if is_generated else PRETRAINED
 
@@ -35,7 +35,7 @@ class _AllModels(Detection):
         return _CLASSES[name]().with_labels(self.labels).with_objects(self.y[0].shape[0])
 
     def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> Task:
-        """Return the task with the model that takes these pictures."""
+        """Return the task with the model that takes these images."""
         name = next((name for name, kind in _CLASSES.items() if kind.x.shape == x.shape), SMALL)
         return self.with_model(name).with_objects(y[0].shape[0])
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 TEST_EXAMPLES = 360
 SPLIT_SEED = 7
-LARGEST_PIXEL = 16.0
+MAX_PIXEL = 16.0
 #: In scikit-learn's package: a row for each image, with 64 pixels and the label.
 TABLE = "datasets/data/digits.csv.gz"
 
@@ -33,7 +33,7 @@ class Digits(Task):
     x_range: ClassVar[tuple[float, float]] = (0.0, 1.0)
     labels: ClassVar[tuple[str, ...]] = tuple("0123456789")
     client: ClassVar[ClientSettings] = ClientSettings(epochs=10, batch_size=20, learning_rate=0.2)
-    preprocessing: ClassVar[Mapping[str, Any]] = {"scale": 1 / LARGEST_PIXEL, "background": 0.0, "ink": 1.0}
+    preprocessing: ClassVar[Mapping[str, Any]] = {"scale": 1 / MAX_PIXEL, "background": 0.0, "ink": 1.0}
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
         """Return a convolutional network (the default) and a perceptron."""
@@ -42,10 +42,11 @@ class Digits(Task):
     def load(self) -> Examples:
         """Return pixels in [0, 1]; the test set is the same 360 images every time."""
         images, target = _images_and_labels()
-        x = (images.reshape(-1, *self.x.shape) / LARGEST_PIXEL).astype(np.float32)
+        x = (images.reshape(-1, *self.x.shape) / MAX_PIXEL).astype(np.float32)
         y = target.astype(np.int32)
         order = np.random.default_rng(SPLIT_SEED).permutation(len(y))
-        test, train = order[:TEST_EXAMPLES], order[TEST_EXAMPLES:]
+        test = order[:TEST_EXAMPLES]
+        train = order[TEST_EXAMPLES:]
         return Examples(x[train], y[train], x[test], y[test])
 
     def _cnn(self) -> "keras.Model":

@@ -21,10 +21,12 @@ SIDE: Final = 448
 #: The blocks of DINOv2 whose outputs the head takes.
 BLOCKS: Final = (6, 9, 12)
 #: Channels of the head on the patches and on the coarser map, and on the finer one.
-WIDTH, FINE_WIDTH = 64, 48
+WIDTH = 64
+FINE_WIDTH = 48
 #: The shares of the two maps' features that a step leaves out: with few views of an image, the head would learn them by
 #: heart.
-DROPOUT, FINE_DROPOUT = 0.5, 0.15
+DROPOUT = 0.5
+FINE_DROPOUT = 0.15
 #: The variance of a new convolution's outputs, relative to its input's.
 VARIANCE: Final = 0.5
 

@@ -51,7 +51,7 @@ class Femnist(Task):
     def _network(self, name: str, filters: tuple[int, int], width: int) -> "keras.Model":
         """Build the network. It inverts its input, so that ink is 1.0 and paper 0.0.
 
-        With LEAF's encoding all units are driven by the white background, and the zero padding around the picture looks
+        With LEAF's encoding all units are driven by the white background, and the zero padding around the image looks
         like ink, so that the network learned next to nothing in the first rounds. Weights before a relu are initialised
         as in K. He, X. Zhang, S. Ren, J. Sun, "Delving Deep into Rectifiers" (ICCV 2015).
         """

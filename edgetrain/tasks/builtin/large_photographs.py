@@ -1,4 +1,4 @@
-"""Detect objects in varied scenes: larger pictures, a wider head, and a pretrained backbone that partly learns."""
+"""Detect objects in varied scenes: larger images, a wider head, and a pretrained backbone that partly learns."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -26,13 +26,13 @@ RESIDUAL_SCALE: Final = 0.5
 #: Slope of the activations below 0. With oneDNN, TensorFlow's graphs use 0.2 after a residual sum whatever the layer
 #: says.
 SLOPE: Final = 0.2
-#: Initial outputs of every cell: the logit of each class, and a box of a tenth of the picture.
+#: Initial outputs of every cell: the logit of each class, and a box of a tenth of the image.
 FIRST_LOGIT: Final = -5.0
 FIRST_BOX: Final = (0.0, 0.0, -1.0, -1.0)
 
 
 class LargePhotographDetection(Detection):
-    """Pictures of any size, scaled to 512 x 512 pixels. A subclass may change its settings or its head."""
+    """Images of any size, scaled to 512 x 512 pixels. A subclass may change its settings or its head."""
 
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     loss: ClassVar[LossName] = "soft_regions"
@@ -68,13 +68,13 @@ class LargePhotographDetection(Detection):
                 x = layers.LeakyReLU(SLOPE)(layers.Add()([x, added]))
             return x
 
-        picture = layers.Input(self.x.shape)
-        fine, middle = backbones.mobilenet(self.x.shape[0], tuned=True)(picture)
+        image = layers.Input(self.x.shape)
+        fine, middle = backbones.mobilenet(self.x.shape[0], tuned=True)(image)
         x = refined(convolve(middle, WIDTHS[32], 3, "stride32", step=2), 32)
         for stride, features in ((16, middle), (8, fine)):
             coarser = layers.UpSampling2D()(convolve(x, WIDTHS[stride], 1, f"to_stride{stride}"))
             x = refined(layers.Add()([convolve(features, WIDTHS[stride], 1, f"stride{stride}"), coarser]), stride)
-        return Model(picture, predict_cells(x, len(self.labels)), name=LARGE)
+        return Model(image, predict_cells(x, len(self.labels)), name=LARGE)
 
 
 def convolve(

@@ -1,4 +1,4 @@
-"""Detect objects in photographs: a small head on a pretrained backbone learns from a few hundred pictures."""
+"""Detect objects in photographs: a small head on a pretrained backbone learns from a few hundred images."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -26,7 +26,7 @@ RESIDUAL_SCALE: Final = 0.25
 
 
 class PhotographDetection(Detection):
-    """Pictures of any size, scaled to 320 x 320 pixels. A subclass may change its settings or its head."""
+    """Images of any size, scaled to 320 x 320 pixels. A subclass may change its settings or its head."""
 
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     loss: ClassVar[LossName] = "regions"
@@ -44,7 +44,7 @@ class PhotographDetection(Detection):
         shared_moments=True,
     )
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=100, momentum=0.75)
-    #: All epochs: on a few dozen validation pictures, the best epoch is mostly luck.
+    #: All epochs: on a few dozen validation images, the best epoch is mostly luck.
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
         epochs=30, batch_size=4, learning_rate=0.01, patience=0, mirror=True
     )
@@ -56,13 +56,14 @@ class PhotographDetection(Detection):
     def _on_backbone(self) -> "keras.Model":
         from keras import Model, initializers, layers
 
-        picture = layers.Input(self.x.shape)
+        image = layers.Input(self.x.shape)
         x: Any = None
-        for stride, features in zip((32, 16, 8), backbones.mobilenet(self.x.shape[0])(picture)[::-1], strict=True):
+        for stride, features in zip((32, 16, 8), backbones.mobilenet(self.x.shape[0])(image)[::-1], strict=True):
             level = layers.Conv2D(WIDTH, 1, kernel_initializer="lecun_normal", name=f"stride{stride}")(features)
             x = layers.LeakyReLU(SLOPE)(level if x is None else layers.Add()([level, layers.UpSampling2D()(x)]))
             for number in range(1, DEPTH + 1):
-                small, name = initializers.RandomNormal(stddev=0.04), f"stride{stride}_{number}"
+                small = initializers.RandomNormal(stddev=0.04)
+                name = f"stride{stride}_{number}"
                 added = layers.Conv2D(WIDTH, 3, padding="same", kernel_initializer=small, name=name)(x)
                 x = layers.LeakyReLU(SLOPE)(layers.Add()([x, layers.Rescaling(RESIDUAL_SCALE)(added)]))
-        return Model(picture, answer_layer(len(self.labels))(x), name=PRETRAINED)
+        return Model(image, answer_layer(len(self.labels))(x), name=PRETRAINED)

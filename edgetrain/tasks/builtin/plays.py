@@ -56,8 +56,10 @@ SYMBOL: Final = re.compile(r"\{(\w+)\}")
 #: The lower this is, the fewer expansions of a symbol a role uses often.
 EVENNESS: Final = 0.5
 #: Lines of a role: log-normal, truncated at both ends.
-USUAL_LINES, SPREAD_OF_LINES = 40, 0.6
-FEWEST_LINES, MOST_LINES = 10, 250
+USUAL_LINES = 40
+SPREAD_OF_LINES = 0.6
+MIN_LINES = 10
+MAX_LINES = 250
 
 
 @dataclass(frozen=True)
@@ -79,7 +81,7 @@ def draw_role(rng: np.random.Generator) -> Role:
     """Draw a role's habits and its number of lines."""
     habits = {symbol: rng.dirichlet(np.full(len(forms), EVENNESS)) for symbol, forms in GRAMMAR.items()}
     lines = round(rng.lognormal(np.log(USUAL_LINES), SPREAD_OF_LINES))
-    return Role(habits, int(np.clip(lines, FEWEST_LINES, MOST_LINES)))
+    return Role(habits, int(np.clip(lines, MIN_LINES, MAX_LINES)))
 
 
 def _line(role: Role, rng: np.random.Generator) -> str:

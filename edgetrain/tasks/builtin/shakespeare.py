@@ -29,7 +29,9 @@ NAMES: Final = {"\n": "newline", " ": "space"}
 #: Characters that the small model uses.
 SEEN: Final = 16
 #: Roles that `load` combines, their seed, and the fraction of their lines in the test set.
-ROLES, SEED, TESTED = 20, 0, 0.1
+ROLES = 20
+SEED = 0
+TESTED = 0.1
 Array = npt.NDArray[Any]
 
 

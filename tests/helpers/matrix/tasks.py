@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from edgetrain.tasks.builtin.detection import MOST_OBJECTS
+from edgetrain.tasks.builtin.detection import MIN_OBJECTS
 from edgetrain.tasks.registry import get_task
 from tests.helpers.matrix.cells import KERAS, NETWORK, Cell
 from tests.helpers.matrix.commands import run_command
@@ -75,7 +75,7 @@ def list_data_options(cell: Cell, data: Data) -> list:
 
 def list_build_options(cell: Cell) -> list:
     """Return the options that give a detector the same program as its data do, so that it is built once."""
-    return ["--max-objects", MOST_OBJECTS] if cell.kind == "boxes" else []
+    return ["--max-objects", MIN_OBJECTS] if cell.kind == "boxes" else []
 
 
 def write_task(cell: Cell, file: Path, data: Data) -> None:
