@@ -116,7 +116,9 @@ describe("thresholds", () => {
     expect(answers.flatMap((answer) => chosen(task, answer))).toEqual(["fails"]);
   });
 
-  test("task.json has them among its preprocessing", () => {
+  test("task.json has them in a field, or in format 1 among its preprocessing", () => {
+    expect(thresholdsIn({ thresholds: [0.96, 0.04], preprocessing: {} })).toEqual([0.96, 0.04]);
+    expect(thresholdsIn({ thresholds: null, preprocessing: {} })).toBeNull();
     expect(thresholdsIn({ preprocessing: { edgetrain_thresholds: [0.96, 0.04] } })).toEqual([0.96, 0.04]);
     expect(thresholdsIn({ preprocessing: {} })).toBeNull();
   });

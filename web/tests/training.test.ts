@@ -341,3 +341,10 @@ test("summarises a tensor's values", () => {
 function byName(one: Tensor, other: Tensor): number {
   return one.name < other.name ? -1 : 1;
 }
+
+test("format 2 of task.json has its defaults written out, and means the same", () => {
+  const stored = JSON.parse(readFileSync(new URL("./golden/digits/task.json", import.meta.url), "utf-8"));
+  const defaults = { statistics: [], noise: 0, features: null, weighted: false, masked: false, class_weight: null };
+  expect(parseProgramSpec({ ...defaults, ...stored, format: 2 })).toEqual(parseProgramSpec(stored));
+  expect(() => parseProgramSpec({ ...stored, format: 3 })).toThrow("format 3");
+});

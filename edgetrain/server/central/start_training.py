@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import (
@@ -120,7 +120,7 @@ def start_training(
         input=run_input,
         defaults=program.defaults,
         archive_key=program.archive_key,
-        spec_format=None if program.spec is None else program.spec.format,
+        spec_format=program.spec_format,
         model=program.model,
         # `find_live_version` would also look for the pretrained detector, which this function has no right to do.
         # ScoreModel needs the number if the version was only rolled out, because it may not read roll-outs.
@@ -147,6 +147,10 @@ class _OfProgram:
     archive_key: str | None = None
     model: str | None = None
     spec: TaskSpec | None = None
+
+    @property
+    def spec_format(self) -> Literal[1, 2] | None:
+        return None if self.spec is None else self.spec.format
 
 
 def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput) -> _OfProgram:

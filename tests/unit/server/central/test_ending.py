@@ -15,6 +15,7 @@ from edgetrain.contracts import (
     RejectModelRequest,
     ScoredModel,
     ServedPointer,
+    TaskSpec,
     TrainingOutcome,
     TrainingRequest,
 )
@@ -22,6 +23,7 @@ from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.sdk.data.task_data import make_current
+from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
@@ -152,6 +154,16 @@ def test_a_version_without_a_frozen_model_cannot_be_compared(central, models):
     assert not found.is_good_enough
     assert registered(central, "second").why.endswith("`edgetrain models promote digits --version 2`")
     assert "version 1 cannot be compared" in found.why
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_version_has_the_format_of_its_tasks_program(central, models, number):
+    files = models["trained"]
+    spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE]).model_copy(update={"format": number})
+    upload_program(central.stores.models, "digits", "stored", {keys.SPEC_FILE: spec.model_dump_json().encode()})
+    trained(central, files)
+    store = central.stores.models
+    assert read_own_spec(store, read_manifest(store, "digits", registered(central).version)) == spec
 
 
 def test_registered_is_every_file_and_the_archive(central, models):
