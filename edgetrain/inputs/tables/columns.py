@@ -240,6 +240,11 @@ class Columns:
         sources: The column of ids, such as a patient's, whose rows are all trained on or all tested.
     """
 
+    added: tuple[str, ...] = ()
+    ignored: tuple[str, ...] = ()
+    with_rare: tuple[str, ...] = ()
+    sources: str | None = None
+
     def __init__(
         self,
         *columns: Column,

@@ -340,7 +340,11 @@ def test_examples_that_the_live_version_knows_do_not_count_and_too_many_leave_it
 
 @pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
-    spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
+    spec = json.loads(models["trained"][keys.SPEC_FILE]) | {
+        "kind": "detection",
+        "loss": "centres",
+        "metrics": ["ap50", "ap"],
+    }
     # It finds two of three objects, so its verdict does not hold it back.
     measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((), *[(Detection(0, 0.9, 0, 0, 1, 1),)] * 2), 0.3)
     monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_, **__: measured)
