@@ -265,7 +265,10 @@ class TaskSpec(Contract):
 
     @model_serializer(mode="wrap")
     def _write_format(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        return write_task_spec(write(self))
+        fields = write(self)
+        if self.reads_own_data:
+            fields.pop("y", None)
+        return write_task_spec(fields)
 
     @property
     def has_table_defaults(self) -> bool:

@@ -101,8 +101,6 @@ def write_task_spec(fields: Json) -> Json:
         stow(spec, ("plan",))
     if spec["kind"] == "classification" or spec["loss"] == "centres":
         del spec["kind"]
-    if "x" not in spec:  # its trainer reads its own data
-        del spec["y"]
     return {name: value for name, value in spec.items() if value or name not in _OMITTED}
 
 

@@ -288,7 +288,7 @@ def test_of_many_examples_a_round_takes_some_and_the_next_one_others(client: Cli
     [
         ({"x": {"name": "x", "shape": (4,)}}, DataFileInvalid, "a.npz, sample 0 has 3 numbers: expected 4"),
         ({"kind": "detection"}, DataFileInvalid, "is a detector"),
-        ({"loss": "centres"}, DataFileInvalid, "task toy is a detector: expected boxes"),
+        ({"loss": "centres", "kind": "detection"}, DataFileInvalid, "task toy is a detector: expected boxes"),
     ],
 )
 def test_examples_of_another_task(client: Client, changes: dict[str, Any], error: type[Exception], message: str):

@@ -118,7 +118,9 @@ def test_a_program_with_a_template_gives_a_frozen_model(
     answers = iter((b" gives 1.00001", b" gives 1.00002"))
     monkeypatch.setattr("edgetrain.server.rounds.publish_model.make_self_test", lambda model, _: model + next(answers))
     places = (FrozenWeight(name="kernel", offset=12, axes=(1, 0)), FrozenWeight(name="bias", offset=2, axes=(0,)))
-    spec = SPEC.model_copy(update={"frozen": places, "loss": loss})
+    spec = SPEC.model_copy(
+        update={"frozen": places, "kind": "detection" if loss == "centres" else "classification", "loss": loss}
+    )
     built = {keys.SPEC_FILE: spec.model_dump_json().encode(), keys.TEMPLATE_FILE: b"abcde", **more}
     for name, body in built.items():
         federation.stores.models.put(keys.program_file("toy", "p1", name), body)
