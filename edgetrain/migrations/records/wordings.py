@@ -35,18 +35,9 @@ def read_note(sentence: str) -> str:
     return sentence
 
 
-def advise_site_after_earlier_refusal(refusal: str) -> str:
-    """Return a refused enrolment with a site's advice, if an API that ignores `X-Enrolling` has given a device's."""
-    return refusal.replace(
-        "create a new code with `edgetrain devices enrol NAME`", "ask the operator for a new invitation"
-    )
-
-
 def anonymize_earlier_audience(audience: str) -> str:
     """Remove the names of sites from the `audience` of a promotion that has no `anonymous_audience`."""
     return re.sub(EARLIER_SITE_NAMES, "was trained at sites", audience)
-
-
 
 
 def is_earlier_caveat_on_clients(caveat: str) -> bool:

@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 import pytest
-from edgetrain.sdk.models.rewriting import renew_manifest
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, Lineage, Manifest
@@ -14,6 +13,7 @@ from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.federated.privacy.site_names import anonymize_manifest
+from edgetrain.migrations.deployment.rewriting import renew_manifest
 from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.storage.base import parse_record
