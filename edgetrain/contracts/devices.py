@@ -273,9 +273,7 @@ class Rollout(Contract):
         if stages is None or stages.is_complete:
             sentence = f"It stays at {self.percent} % of the devices until it is rolled out to more."
             return WaitReason(code="extension", sentence=sentence, needs_person=True)
-        if stages.waits_for:
-            # Earlier releases stored no code.
-            code = stages.waits_code or "devices"
+        if code := stages.waits_code:
             return WaitReason(code=code, sentence=f"It waits: {stages.waits_for}.", needs_person=code == "sharing")
         end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)
         return WaitReason(code="time", sentence=f"Its stage lasts until {end:%Y-%m-%d %H:%M} UTC.", needs_person=False)

@@ -120,7 +120,7 @@ class Reference(Contract):
     """`reference.json`: the counts with which a version's use is compared.
 
     They are of its test examples, or else of the rows that devices and sites have trained on. `ranges` follow from
-    them, for browsers and earlier devices. If it lacks a column, nothing is known of the training data in that column.
+    them, for browsers. If it lacks a column, nothing is known of the training data in that column.
     """
 
     format: Literal[1] = 1

@@ -99,8 +99,7 @@ def make_next_model(
     longest = max((stop - start for start, stop in chunks), default=0)
     state_arrays = StateArrays(strategy, parameters, longest, state, write_state or {})
     wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
-    # Each number has 8 bytes. A robust rule's result has no wholes, and neither have the partial sums that earlier
-    # releases have stored. Their wholes count as zero.
+    # Each number has 8 bytes. Partial sums without wholes, such as a robust rule's result, count as zero there.
     sizes = {8 * parameters, 8 * (parameters + len(wholes))}
     if weight <= 0 or not partials or any(partial.size not in sizes for partial in partials):
         raise ValueError(f"expected partial sums of {max(sizes)} bytes and a positive weight, not {weight}")

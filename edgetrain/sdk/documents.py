@@ -100,21 +100,18 @@ class ErasedDocument(Document):
     )
     trainings: tuple[str, ...] = Field(description="Central trainings that used the client's examples.")
     changed_versions: tuple[int, ...] = Field(
-        default=(), description="Versions of earlier releases from whose files this call removed test examples."
+        default=(), description="Versions from whose files this call removed test examples."
     )
     runs_with_values: tuple[str, ...] = Field(
         default=(),
         description=(
-            "Earlier releases' runs of trees, whose rounds' models may still list the client's values. "
+            "Runs of trees without a `min_group`, whose rounds' models may still list the client's values. "
             "`prune --run` deletes them."
         ),
     )
     stray_files: tuple[str, ...] = Field(
         default=(),
-        description=(
-            "Files that this call removed from the task's archives. "
-            "Earlier releases uploaded them, because data named them."
-        ),
+        description="Files that this call removed from the task's archives, because only its data had named them.",
     )
 
 

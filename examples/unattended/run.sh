@@ -11,8 +11,7 @@ edgetrain federate --task pumps.py --devices 4 --rounds 3
 edgetrain models rollout pumps 1
 until [ "$(edgetrain devices list | grep -c steady)" -ge 4 ]; do sleep 15; done
 touch new-sensors
-until [ "$(edgetrain devices list | grep -c changed)" -ge 4 ]; do sleep 15; done
-edgetrain models show pumps
+until edgetrain models show pumps | grep "fleet .* has changed"; do sleep 15; done
 for n in 1 2 3 4; do python pump.py $n true; done
 edgetrain evaluate pumps --devices 4
 edgetrain devices list

@@ -108,8 +108,8 @@ class HoldOut:
             count: the number of these examples. At least one is left for training.
             contents: their bytes, by which subclasses choose.
             share: the fraction that is for validation.
-            before: the number of such examples at earlier clients. The running total is rounded, so that many small
-                clients still give the share.
+            before: the number of such examples at the clients before it. The running total is rounded, so that many
+                small clients still give the share.
         """
         due = round(share * (before + count)) - round(share * before)
         # The 1 makes this draw independent of the test set's in `rows`.

@@ -36,8 +36,11 @@ def _renew_rollout(rollout: Json) -> None:
     if percent < 100:
         # A place begins with the hash by which devices were selected, so the same ones stay selected.
         rollout.setdefault("selection", {"devices": [], "below": PLACES * percent // 100})
-    # A stage's percentage was raised if none of its devices gave evidence. Stages that it has overtaken are dropped.
     if stages := rollout.get("stages"):
+        if stages.get("waits_for"):
+            # The next tick stores the true code.
+            stages.setdefault("waits_code", "devices")
+        # A stage's percentage was raised if none of its devices gave evidence. Stages that it has overtaken go.
         planned = stages["plan"]["percents"]
         if percent > planned[stages["index"]]:
             stages["plan"]["percents"] = [

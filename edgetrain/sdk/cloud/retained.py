@@ -78,7 +78,7 @@ def _endpoints_log(arn: str) -> str:
 
 
 def _endpoints_configs(connection: Connection, arn: str) -> list[str]:
-    """Return the endpoint's configurations that promotions of earlier releases have created outside any stack."""
+    """Return the endpoint's configurations that belong to no stack."""
     return promoted_configs(connection.client("sagemaker"), arn.rpartition("/")[2])
 
 

@@ -11,8 +11,7 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.common import row_keys
-from edgetrain.contracts import DeviceRow, Manifest, TaskSpec
+from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.migrations.deployment import running
 from edgetrain.migrations.deployment.catalogue import STEPS
 from edgetrain.migrations.deployment.stores import Stores
@@ -36,10 +35,10 @@ RUNS = {
     4: "peers served",
     5: "photos* best",
     6: "trees* windows*",
-    7: "fleet* forecast",
+    7: "fleet* forecast*",
     8: "rare*",
 }
-DEVICES = {1: 0, 2: 1, 3: 2, 4: 3, 5: 1, 6: 1, 7: 2, 8: 1}
+DEVICES = {1: 0, 2: 1, 3: 0, 4: 1, 5: 1, 6: 1, 7: 2, 8: 1}
 
 
 @dataclass
@@ -66,8 +65,22 @@ def list_files(folder):
     return {file.relative_to(folder).as_posix(): file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
 
+class Bucket(MemoryStore):
+    """Returns an object's only version for any id, since an archive does not keep the ids that records name."""
+
+    def get(self, key, *, version_id=None):
+        return super().get(key)
+
+    def find(self, key, *, version_id=None):
+        return super().find(key)
+
+    def open(self, key, *, version_id, size):
+        found = self.find(key)
+        return super().open(key, version_id=found.version_id if found else "1", size=size)
+
+
 def fill_bucket(folder):
-    bucket = MemoryStore()
+    bucket = Bucket()
     for key, body in list_files(folder).items():
         bucket.put(key, body)
     return bucket
@@ -84,7 +97,7 @@ def stored(request, tmp_path_factory):
     buckets = [fill_bucket(account / name) for name in ("data", "runs", "models")]
     running.begin(rows, "api", STEPS, "request", is_afresh=True)
     assert running.advance(Stores(rows, *buckets, Publisher(FakeKms(), "key"), print), "api", STEPS, "request")
-    tables = DynamoStateTable(table, "table"), DynamoTickets(rows), DynamoDevices(rows)
+    tables = DynamoStateTable(table, "table"), DynamoTickets(table, "table"), DynamoDevices(rows)
     return Stored(request.param, folder, *buckets, *tables)
 
 
@@ -97,7 +110,7 @@ def test_every_run_is_listed_and_verifies(stored):
     listed = stored.state_table.run_index.page(None, after=None, limit=100)
     for name in RUNS[stored.number].split():
         run_id = name.removesuffix("*")
-        assert run_id in [place.run_id for place in listed.places]
+        assert run_id in listed.run_ids
         verdict = verify_run(stored.runs, stored.models, run_id)
         assert verdict.chained, run_id
         assert len(read_facts(stored, run_id).rounds) >= len(verdict.rounds) > 0
@@ -128,10 +141,10 @@ def test_every_programs_spec_is_written_as_it_was_read(stored):
 
 
 def test_every_device_is_found_by_its_name(stored):
-    rows = list(stored.devices.rows.all(row_keys.DYNAMO_DEVICES, DeviceRow))
+    rows = [row for row in stored.devices.devices() if not row.is_site]
     assert len(rows) == DEVICES[stored.number]
     for row in rows:
-        assert stored.devices.named(row.name).device == row.device
+        assert stored.devices.names.named(row.name) == [row]
 
 
 @pytest.mark.parametrize(
@@ -146,15 +159,11 @@ def test_every_device_is_found_by_its_name(stored):
 def test_a_saved_model_answers_as_before(number, model, given, answers, tmp_path):
     work = unpack(number, tmp_path) / "work"
     before = list_files(work / model)
-    edgetrain.load(work / model).predict(work / given).save(tmp_path / "now.csv")
+    with (tmp_path / "now.csv").open("w") as file:
+        edgetrain.predict(work / model, work / given).write(file)
     now, then = ([*csv.DictReader(file.read_text().splitlines())] for file in (tmp_path / "now.csv", work / answers))
     assert len(now) == len(then) > 0
     for row, expected in zip(now, then, strict=True):
-        assert {name: parse(row[name]) for name in expected} == pytest.approx(
-            {name: parse(cell) for name, cell in expected.items()}, rel=1e-4, abs=1e-4
-        )
+        for name, cell in expected.items():
+            assert row[name] == cell or float(row[name]) == pytest.approx(float(cell), rel=1e-4, abs=1e-4)
     assert list_files(work / model) == before
-
-
-def parse(cell):
-    return float(cell) if cell.replace(".", "").removeprefix("-").isdigit() else cell

@@ -9,7 +9,7 @@ from tests.helpers.project import ROOT, tracked_files
 SOURCES = ("app.py", "edgetrain/", "lambdas/", "localcloud/", "stacks/", "training_jobs/", "web/src/")
 SUFFIXES = (".py", ".ts", ".c", ".h", ".sh", ".html")
 ALLOWED = ("edgetrain/migrations/", "localcloud/migrations.py", "localcloud/tests/")
-OLD = r"(?:earlier|older|old|former|previous|past|legacy)"
+OLD = r"(?<![a-z])(?:earlier|older|old|former|previous|past|legacy)"
 #: A sentence may go on in the next line of a comment.
 GAP = r"(?:[\s_]|#:?|//|\*)+"
 OF_THE_PAST = re.compile(
@@ -17,7 +17,8 @@ OF_THE_PAST = re.compile(
         (
             rf"{OLD} releases?(?![a-z])",
             rf"{OLD} (?:versions?|copy|copies) of (?:Edgetrain|the application|the embedded cloud)",
-            r"(?:earlier|older|legacy) (?:devices|sites|clients|apis?|software|manifests?|formats?)(?![a-z])",
+            r"(?:devices|sites|clients) of (?:an )?earlier version",
+            r"(?<![a-z])(?:earlier|older|legacy) (?:devices|sites|clients|apis?|software|manifests?|formats?)(?![a-z])",
             r"(?:releases?|Edgetrain) (?:(?:before|since|after|up to|until) )?0[._]\d",
             r"(?:of|after|before)_0_\d",
             r"backwards?.compatib",
@@ -55,6 +56,8 @@ def test_a_mention_is_found(text):
     assert OF_THE_PAST.search(text)
 
 
-@pytest.mark.parametrize("text", ["Start from an earlier version.", "an earlier round's clients", "a rate of 0.5"])
+@pytest.mark.parametrize(
+    "text", ["Start from an earlier version.", "an earlier round's clients", "a rate of 0.5", "read_folder_manifest"]
+)
 def test_the_past_of_a_model_is_no_mention(text):
     assert not OF_THE_PAST.search(text)

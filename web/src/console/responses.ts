@@ -104,7 +104,7 @@ export const Quality = record({
   tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   source_kind: optional(anyText),
   training: optional(Findings),
-  unmeasured: optional(oneOf("remote", "private", "earlier")),
+  unmeasured: optional(oneOf("remote", "private")),
   caveats: orElse(listOf(anyText), []),
   omissions: optional(Omissions),
 });
@@ -942,31 +942,6 @@ export const Attention = record({
 });
 export type Attention = Read<typeof Attention>;
 
-export const FoundExamples = record({
-  examples: number,
-  right: number,
-  worth: orElse(number, 1),
-});
-export type FoundExamples = Read<typeof FoundExamples>;
-
-export const TrainingData = record({
-  clients: orElse(number, 0),
-  min_examples: orElse(number, 0),
-  max_examples: orElse(number, 0),
-  classes: orElse(listOf(anyText), []),
-});
-export type TrainingData = Read<typeof TrainingData>;
-
-export const Yardstick = record({
-  metrics: orElse(mapOf(number), {}),
-  test_examples: orElse(number, 0),
-  effective_examples: optional(number),
-  deviation: orElse(number, 0),
-  classes: orElse(mapOf(FoundExamples), {}),
-  training: TrainingData,
-});
-export type Yardstick = Read<typeof Yardstick>;
-
 export const Attempt = record({
   id: anyText,
   task: anyText,
@@ -988,7 +963,6 @@ export const Attempt = record({
   why: orElse(anyText, ""),
   ended_at: optional(anyText),
   promoted_at: optional(anyText),
-  yardstick: optional(Yardstick),
 });
 export type Attempt = Read<typeof Attempt>;
 
@@ -1014,7 +988,6 @@ export const TaskSchedule = record({
   problem: optional(Attempt),
   problem_since: optional(anyText),
   release: optional(Attempt),
-  yardsticks: orElse(mapOf(Yardstick), {}),
   current: optional(Attempt),
 });
 export type TaskSchedule = Read<typeof TaskSchedule>;

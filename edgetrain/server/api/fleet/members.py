@@ -184,7 +184,7 @@ class Fleet:
 
 
 def _visit(job: SiteJob) -> SiteVisit | None:
-    """Return the site's latest visit in a run. Rows of earlier versions only say whether it has fetched this work."""
+    """Return the site's latest visit in a run. A row without visits only says whether it has fetched this work."""
     return job.visit or (SiteVisit(at=job.opened_at, software=None) if job.outcome.has_asked else None)
 
 
@@ -201,8 +201,7 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
     ]
     visits = (visit for visit in map(_visit, jobs) if visit is not None and utc(visit.at) >= row.joined_at)
     visit = max(visits, key=lambda visit: visit.at, default=None)
-    # `declared` has what the site requires of runs, such as masks and a privacy budget. Sites of earlier versions lack
-    # it.
+    # `declared` has what the site requires of runs, such as masks and a privacy budget, once it has said so.
     budget = None if row.declared is None else row.declared.budget
     state: Literal["joined", "suspended", "left"] = "joined"
     if row.left_at:
