@@ -7,9 +7,8 @@ import pytest
 
 from tests.helpers.project import ROOT
 
-#: Release -> commit, for those that did not print their number, from the table in the manual.
-UNNUMBERED = dict(re.findall(r"^\| (\d\.\d) \| `(\w+)` \|$", (ROOT / "docs/upgrading.md").read_text(), re.MULTILINE))
-COMMITS = {**UNNUMBERED, "0.7": "fded8d03"}
+#: Release -> commit, from the table of formats.
+COMMITS = dict(re.findall(r"(?m)^\| \d \| (\d\.\d) \| `(\w+)` \|$", (ROOT / "docs/adr/0100-migrations.md").read_text()))
 
 
 def read_released_file(release: str, path: str) -> str:

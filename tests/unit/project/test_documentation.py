@@ -228,7 +228,8 @@ def test_the_architecture_has_the_order_of_the_import_rules() -> None:
     rules = configparser.ConfigParser()
     rules.read(ROOT / ".importlinter")
     layers = [line.split(" | ") for line in rules["importlinter:contract:layers"]["layers"].strip().splitlines()]
-    packages = [name for layer in layers[1:-1] for name in layer]
+    # The parts of `migrations` lie between the layers, and the page describes them below its table.
+    packages = [name for layer in layers[1:-1] for name in layer if not name.startswith("migrations.")]
     page = (ROOT / "docs" / "architecture.md").read_text()
     assert re.findall(r"^\| `(\w+)/` \|", page, re.MULTILINE) == packages
     assert len(packages) == 13

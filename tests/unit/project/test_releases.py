@@ -8,15 +8,15 @@ import pytest
 
 from edgetrain import __version__
 from tests.helpers.project import ROOT, tracked_files
-from tests.helpers.releases import UNNUMBERED
+from tests.helpers.releases import COMMITS
 
 
 def test_only_the_table_names_the_commits_of_releases():
-    pattern = "|".join(commit[:7] for commit in UNNUMBERED.values())
-    command = ["git", "grep", "-IF", *(f"-e{commit[:7]}" for commit in UNNUMBERED.values())]
+    pattern = "|".join(commit[:7] for commit in COMMITS.values())
+    command = ["git", "grep", "-IF", *(f"-e{commit[:7]}" for commit in COMMITS.values())]
     lines = subprocess.check_output(command, cwd=ROOT, text=True).splitlines()
     files = [line.partition(":")[0] for line in lines if re.search(f"[^0-9a-f]({pattern})", line)]
-    assert files == ["docs/upgrading.md"] * len(UNNUMBERED)
+    assert files == ["docs/adr/0100-migrations.md"] * 8
     assert [path for path in tracked_files() if re.search(pattern, str(path))] == []
 
 
