@@ -2,9 +2,9 @@
 
 import hashlib
 import json
-from typing import Self
+from typing import Any, Self
 
-from pydantic_core import to_jsonable_python
+from pydantic import TypeAdapter
 
 from edgetrain.contracts.base import Contract
 from edgetrain.contracts.sites.data import SiteData
@@ -33,7 +33,8 @@ class Division(Contract):
     def encoding(self) -> str:
         """Return a text that is the same if files give the same examples."""
         names = ("kind", "x", "y", "labels", "heads", "input_spec", "preprocessing")
-        spec = json.dumps(to_jsonable_python([getattr(self.spec, name) for name in names]), sort_keys=True)
+        parts = TypeAdapter(Any).dump_python([getattr(self.spec, name) for name in names], mode="json")
+        spec = json.dumps(parts, sort_keys=True)
         return spec + self.settings.model_dump_json(exclude={"test_share", "test_by"}, exclude_defaults=True)
 
     @property

@@ -45,7 +45,7 @@ def migrate_archive(folder: Path) -> None:
     """Edit the sources of an archive that was unpacked into a folder."""
     if not all((folder / name).exists() for name in ARCHIVE_FORMAT):
         for file in folder.rglob("*.py"):
-            file.write_bytes(add_defaults(file.read_bytes(), FIRST_DEFAULTS))
+            replace_file(file, add_defaults(file.read_bytes(), FIRST_DEFAULTS))
 
 
 def plan_edits(file: Path, defaults: Defaults = FIRST_DEFAULTS) -> dict[Path, bytes]:

@@ -1,4 +1,4 @@
-"""Both formats of `task.json`. The files in `task_specs` are named after the commit that wrote them."""
+"""Both formats of `task.json`. Each `spec_*.json` is named after its task, and the commit that wrote it."""
 
 import json
 from pathlib import Path
@@ -19,7 +19,7 @@ from edgetrain.inputs import Windows
 from edgetrain.inputs.declarations import describe_encoding, find_served_settings, find_settings
 from edgetrain.models.inference.interfaces import describe_interface
 
-STORED = {path.stem.partition("_")[0]: path.read_text() for path in Path(__file__).with_name("task_specs").iterdir()}
+STORED = {path.stem.split("_")[1]: path.read_text() for path in Path(__file__).parent.glob("spec_*.json")}
 LOG = {"kind": "logs", "channels": ["kwh"], "rate": 1 / 86_400, "length": 8, "hop": 8}
 
 

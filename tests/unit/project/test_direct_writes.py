@@ -51,6 +51,7 @@ ALLOWED = {
         "server/state/central/served_model.py": 1,
     },
     "it renames a backup to delete it": {"deployment/backups.py": 1},
+    "it backs up a task file, with its permissions": {"migrations/task_files/defaults.py": 2},
     "it calls the exporter": {"sdk/documents.py": 1, "sdk/simulation/finishing.py": 3},
     "it renames a device": {
         "cli/commands/devices.py": 1,
