@@ -206,7 +206,7 @@ class InputKind:
         chosen_by: the data options that each choose it for a new task, if a kind before it in `registry.py` reads the
             same format.
         proposes: whether an import generates a task from its first format.
-        is_baseline: whether clients of every release read it. Others need the feature `input_NAME`.
+        is_baseline: whether every client reads it. Others need the feature `input_NAME`.
         endings: the endings of its files' names, in lower case with the dot.
         media_types: the media types of its files in a request.
         noun: what messages say that a model takes.

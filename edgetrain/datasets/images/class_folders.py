@@ -159,7 +159,7 @@ class ImageClassFolders(ClassFolders):
         return ImageGroups(owned, self._hold_out, has_owners=self.has_owners, decoded=self._decoded)
 
     def _find_earlier_sides(self, x: npt.NDArray[Any], owner: str | None) -> npt.NDArray[Any]:
-        """Return the sides that these images had. Earlier data sets have only their scaled pixels."""
+        """Return the sides that these images had. An imported data set has only their scaled pixels."""
         if not len(self.earlier_sides):
             return np.full(len(x), UNKNOWN)
         return self.earlier_sides.find(hash_rows(x), [*map(fingerprint_pixels, x)], owner)["side"]

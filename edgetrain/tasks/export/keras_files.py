@@ -8,7 +8,6 @@ the bytes of that file, `model.tflite`. `spec` is the version's `task.json`, and
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -30,7 +29,6 @@ from edgetrain.tasks.compiler.differentiating.refusals import lacking
 from edgetrain.tasks.compiler.examples import random_examples
 from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.freezing import Frozen, freeze
-from edgetrain.tasks.compiler.half_precision import shrink_file
 from edgetrain.tasks.compiler.reference import join_outputs
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
@@ -66,12 +64,9 @@ def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
         frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
     except ConverterError as error:
         raise lacking(model, str(error)) from error
-    # A training program may have to keep its bytes, because its id is their hash. This file is part of no such id, so
-    # it is shrunk as far as possible.
-    published = shrink_file(frozen.program)
     whole = complete_model(model, spec)
-    compare_outputs("the Keras model", lambda x: whole(x, training=False), whole, spec, published)
-    return replace(frozen, program=published)
+    compare_outputs("the Keras model", lambda x: whole(x, training=False), whole, spec, frozen.program)
+    return frozen
 
 
 def complete_model(model: Any, spec: TaskSpec) -> Any:

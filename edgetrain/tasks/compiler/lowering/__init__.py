@@ -1,7 +1,7 @@
 """*Lower* plain convolutional and dense networks: rewrite them, with their gradients, in LiteRT's fast operators.
 
-A layer that can be rewritten is said to have a *fast form*. These are the layers of the built-in tasks, whose programs
-keep their bytes and which browsers train. Other models are differentiated by TensorFlow (`differentiating`).
+A layer that can be rewritten is said to have a *fast form*. These are the layers of the built-in tasks, which browsers
+train. Other models are differentiated by TensorFlow (`differentiating`).
 
 `rows` divides a model into rows of layers without branches, `walk` chooses a `Block` for each layer, and `network`
 joins them with a loss. A block has a forward pass and a backward pass that is written by hand. In the latter, `d` is
