@@ -15,7 +15,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Sequence
-from functools import cached_property
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Final
 
@@ -252,13 +252,13 @@ class Executor:
             raise
 
     @cached_property
-    def _runtime(self) -> Runtime:
-        return make_runtime(self._packages / "runtime")
+    def _find_runtime(self) -> Callable[[str], Runtime]:
+        return cache(partial(make_runtime, self._packages / "runtime"))
 
     def _place(self, configuration: FunctionConfiguration) -> Place:
         """Return what a new process needs. `task` has its code and `opt` its layers, as /var/task and /opt on AWS."""
         return Place(
-            runtime=self._runtime,
+            runtime=self._find_runtime(configuration.runtime),
             task=self._content.unpacked(configuration.code_sha256, configuration.read_code),
             opt=self._content.opt(configuration.layers),
             scratch=self._temporary,

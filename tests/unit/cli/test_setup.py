@@ -9,7 +9,6 @@ from edgetrain import keys
 from edgetrain.errors import BuildFailed
 from edgetrain.sdk.cloud import setup
 from edgetrain.sdk.documents import SetupDocument
-from edgetrain.sdk.fleet import upgrading
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.sdk.users import accounts as users
@@ -40,7 +39,7 @@ def sign_in(pools, monkeypatch):
 @pytest.fixture
 def only_federated(federation, monkeypatch):
     monkeypatch.setattr(setup, "connect", lambda _connection: federation)
-    monkeypatch.setattr(upgrading, "read_outputs", lambda _connection: {})
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
     monkeypatch.setattr(
         setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
     )
@@ -53,7 +52,7 @@ def deployed(federation, monkeypatch):
     made = replace(federation, outputs=replace(federation.outputs, web_url=WEB, endpoints={"objects": "endpoint"}))
     for module in (setup, edgetrain.sdk.cloud.federation):
         monkeypatch.setattr(module, "connect", lambda _connection: made)
-    monkeypatch.setattr(upgrading, "read_outputs", lambda _connection: {})
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_stacks", lambda _connection: ({}, {}))
     monkeypatch.setattr(
         setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
     )
