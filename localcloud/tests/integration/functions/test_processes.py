@@ -15,6 +15,7 @@ import pytest
 from localcloud import system
 from localcloud.functions import Executor, InvocationError
 from localcloud.functions.process import FunctionProcess
+from localcloud.runtimes import find_python
 from localcloud.tests.helpers.deployed_functions import REGION, Deployment, SmallCloud, layer
 from localcloud.tests.helpers.mechanisms import BOTH, needs_forks
 from localcloud.tests.helpers.waiting import eventually
@@ -84,6 +85,17 @@ def test_a_warm_process_serves_again_and_starts_once(deployment: Deployment) -> 
     assert (first[1], second[1]) == (1, 2)
     reports = [line for line in deployment.log("warm") if line.startswith("REPORT")]
     assert ["Init Duration" in line for line in reports] == [True, False]
+
+
+def test_a_function_runs_on_the_python_that_it_names(deployment: Deployment) -> None:
+    minor = next((minor for minor in (11, 12, 13) if find_python(f"python3.{minor}")), None)
+    if minor is None:
+        pytest.skip("the PATH has no Python from 3.11 to 3.13")
+    source = "import boto3, sys\n\ndef handler(event, context):\n    return sys.version_info.minor\n"
+    deployment.deploy("other-python", source, runtime=f"python3.{minor}")
+    deployment.deploy("this-python", source)
+
+    assert [deployment.answer(name) for name in ("other-python", "this-python")] == [minor, sys.version_info.minor]
 
 
 def test_a_prepared_function_is_warm(deployment: Deployment) -> None:
