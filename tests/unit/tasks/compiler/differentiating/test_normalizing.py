@@ -101,7 +101,7 @@ def test_only_a_deep_network_is_written_out():
 def test_a_shallow_network_keeps_the_files_that_sites_approve():
     built = build_program(task_of_model(lambda: stack(2), "shallow"))
     approved = built.files[keys.PROGRAM_FILE] + built.files[keys.SPEC_FILE]
-    assert hashlib.sha256(approved).hexdigest() == "014d990cd7d88c7ae7b70472662da6bd0ab680c521744f7dd37a44f09224ad77"
+    assert hashlib.sha256(approved).hexdigest() == "9288d3e5cee7bd83896ed385ef9f6a8be4672983f819b3351385718a0a135a14"
 
 
 def test_a_gradient_whose_terms_cancel_may_differ_by_its_rounding():
