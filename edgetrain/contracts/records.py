@@ -9,7 +9,7 @@ An *evaluation* is a run without rounds, which only measures a version.
 """
 
 from collections.abc import Iterable
-from typing import Literal
+from typing import Final, Literal
 
 from pydantic import Field, model_validator
 
@@ -31,6 +31,8 @@ from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.migrations.records.runs import read_run, read_run_promotion
 
 ComparedAt = Literal["devices", "sites", "nowhere"]
+#: In adaptive clipping, one client changes the count of unclipped updates by at most this much.
+COUNT_SENSITIVITY: Final = 1.0
 
 
 class RunPromotion(Contract):

@@ -36,6 +36,9 @@ def allowed(assembly: Assembly, stack: str) -> set[str]:
                 paths |= {f"{properties}/Content/S3Key", f"{properties}/CompatibleRuntimes/0"}
             case "AWS::Lambda::Function":
                 paths |= {f"{properties}/Runtime", f"{properties}/Architectures/0"}
+            case "Custom::EdgetrainMigration":
+                # Only AWS needs the wait for functions that still run the replaced code.
+                paths.add(f"{properties}/settle_seconds")
     return paths
 
 

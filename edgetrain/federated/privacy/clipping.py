@@ -43,8 +43,6 @@ MAX_CLIP_NORM = 1e4
 CLIPPED_FRACTION: Final = 1 - 2.0**-20
 #: An update below this smaller fraction cannot have been scaled. So the server counts unclipped updates by their norms.
 UNCLIPPED_FRACTION: Final = 1 - 2.0**-16
-#: One client changes the count by at most this much.
-COUNT_SENSITIVITY: Final = 1.0
 #: The count's noise is an integer, so the count is kept in units of 1 / COUNT_STEPS clients to make that fine enough.
 COUNT_STEPS: Final = 2**20
 #: Decimal arithmetic with 50 digits, for an exponential function that is the same on every machine.

@@ -32,8 +32,8 @@ from edgetrain.contracts import (
     RunRow,
     StartRunRequest,
 )
+from edgetrain.contracts.records import COUNT_SENSITIVITY
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
-from edgetrain.federated.privacy.clipping import COUNT_SENSITIVITY
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import list_program_features

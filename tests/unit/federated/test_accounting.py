@@ -9,8 +9,9 @@ import pytest
 from scipy.stats import binom, norm
 
 from edgetrain.contracts import PrivacySettings, RoundPrivacy, RunShare, Uses
+from edgetrain.contracts.records import COUNT_SENSITIVITY
 from edgetrain.federated.privacy.accounting import calibrate_noise, compute_epsilon, compute_privacy_loss, plan_share
-from edgetrain.federated.privacy.clipping import COUNT_SENSITIVITY, adapt_clip_norm, compute_sum_noise
+from edgetrain.federated.privacy.clipping import adapt_clip_norm, compute_sum_noise
 from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise, compute_gaussian_epsilon
 from edgetrain.federated.privacy.noisy_means import compute_noisy_means
 from edgetrain.server.validation.inputs import parse_input
