@@ -43,9 +43,10 @@ def find_due[Store](steps: Sequence[Step[Store]], progress: Progress, name: str)
     """
     last = max((step.number for step in steps), default=0)
     if progress.step + (progress.position is not None) > last:
+        release = "a later release" if progress.release == __version__ else f"{progress.release} or later"
         raise DataInvalid(
             f"Edgetrain {progress.release} has written {name}, and {__version__} cannot read that format: "
-            f"install {progress.release} or later"
+            f"install {release}"
         )
     return [step for step in steps if step.number > progress.step]
 

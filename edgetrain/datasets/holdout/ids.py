@@ -20,7 +20,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
-from edgetrain.datasets.holdout.id_names import MAY_NAME_PEOPLE, NAMES_PEOPLE, Naming, judge_name
+from edgetrain.datasets.holdout.id_names import MAY_NAME_PEOPLE, NAMES_PEOPLE, THING, Naming, judge_name
 from edgetrain.datasets.holdout.sources import Sources
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import are_compact_dates, are_unix_times
@@ -52,6 +52,8 @@ MIN_ERRORS: Final = 4
 NOT_SMOOTH: Final = 0.6
 #: An id is nested in another if this share of the pairs of its rows have the same value of the other.
 NESTED: Final = 0.95
+#: The upper half of a count's values has less than this share of the rows.
+MAX_TAIL: Final = 0.1
 #: Numbers from here on that all have the same length are codes.
 MIN_CODE: Final = 100_000
 CODE: Final = re.compile(r"([^\W\d]+ )?[\w#./-]*\d[\w#./-]*")
@@ -135,6 +137,15 @@ class _Column:
         # They are counted, or else drawn evenly from a range (the test of Kolmogorov and Smirnov, at 1 %).
         uneven = np.abs((values - values[0]) / np.ptp(values) - np.linspace(0, 1, len(values))).max()
         return bool(np.median(np.diff(values)) == 1 or uneven * len(values) ** 0.5 < 1.63)
+
+    @cached_property
+    def is_count(self) -> bool:
+        """Whether it counts something, like `family` for a family's size: ever fewer rows have the larger numbers."""
+        if self.words or not re.fullmatch(THING, plain(self.name)):
+            return False
+        sizes = np.bincount(self.ranks)[: len(self.different)]
+        tail = sizes[len(sizes) // 2 :]
+        return bool(tail.sum() < MAX_TAIL * sizes.sum() and tail[0] == tail.max() > tail[-1])
 
     @cached_property
     def is_panel(self) -> bool:
@@ -276,7 +287,7 @@ class _Sample:
     def _examine(self, column: _Column, *, is_input: bool) -> _Candidate | None:
         naming = column.naming
         count = len(column.different)
-        if naming == Naming.ORDINARY or count < MIN_IDS[naming]:
+        if naming == Naming.ORDINARY or count < MIN_IDS[naming] or column.is_count:
             return None
         if not column.words and naming < Naming.PERSON and (column.different % 1).any():
             return None

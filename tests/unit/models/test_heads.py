@@ -138,9 +138,9 @@ def test_a_partition_names_a_head_with_too_few_labels():
         edgetrain.partition(X, {**Y, "team": Y["team"][:5]}, clients=3)
 
 
-def test_earlier_clients_can_read_the_task_and_get_no_work():
+def test_the_task_names_its_heads_and_requires_them():
     stored = json.loads(SPEC.model_dump_json())
-    assert "heads" not in stored
+    assert [head["name"] for head in stored["heads"]] == [head.name for head in SPEC.heads]
     assert TaskSpec.model_validate(stored) == SPEC
     assert list_program_features(SPEC) == ("task_format_2", "heads")
 

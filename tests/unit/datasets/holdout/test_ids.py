@@ -29,3 +29,16 @@ def test_a_column_is_judged_anew_if_it_becomes_an_input():
     finder.add(make_table("batch", REPEATED, is_related=False), "a")
     assert finder.find("noisy", ["batch"]) == "batch"
     assert finder.find("noisy", [], ["batch"]) is None
+
+
+def test_the_size_of_a_family_is_no_id_but_its_number_is():
+    sizes = np.random.default_rng(2).geometric(0.35, 900)
+    numbers = REPEATED % sizes.max()
+    for name, ids, expected in (
+        ("family", sizes, None),
+        ("family", numbers, "family"),
+        ("family_id", sizes, "family_id"),
+    ):
+        finder = IdFinder()
+        finder.add(make_table(name, ids), "a")
+        assert finder.find("steady", [], [name]) == expected, name

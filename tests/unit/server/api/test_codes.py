@@ -21,6 +21,7 @@ from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 from tests.helpers.api.every_route import join
 from tests.helpers.fakes.devices import API
+from tests.helpers.fakes.migration import migrate
 
 KINDS = pytest.mark.parametrize("kind", ["devices", "sites"])
 
@@ -36,7 +37,13 @@ def code_of(console: Console, kind: str, name: str = "north") -> str:
 
 
 def earlier_code(console: Console, kind: str) -> str:
-    """Store a code as earlier versions did: as a single row."""
+    """Store a code as releases before 0.4 did, and migrate the table."""
+    code = store_single_row(console, kind)
+    migrate(console.cloud.table)
+    return code
+
+
+def store_single_row(console: Console, kind: str) -> str:
     cloud = console.cloud
     is_site = kind == "sites"
     code = new_code(cloud.publisher.public_key())
@@ -92,22 +99,12 @@ def test_a_slow_clock_revives_no_code(console: Console, kind: str) -> None:
 
 
 @KINDS
-def test_an_earlier_command_can_still_create_a_code(console: Console, kind: str) -> None:
-    lost = code_of(console, kind)
+def test_of_two_stored_codes_only_the_newer_counts(console: Console, kind: str) -> None:
+    first = store_single_row(console, kind)
     console.cloud.now += 1
-    join(console, earlier_code(console, kind))
-    assert "was cancelled" in refusal(console, lost)
-
-
-@KINDS
-def test_of_two_earlier_codes_that_are_used_at_once_one_counts(console: Console, kind: str) -> None:
-    first = earlier_code(console, kind)
     second = earlier_code(console, kind)
-    seen = []
-    before_the_next_device_is_added(console, lambda: seen.append(refusal(console, second)))
-    device = join(console, first)
-    assert "was cancelled" in seen[0]
-    assert [row.device for row in console.cloud.devices.devices()] == [device]
+    assert "was cancelled" in refusal(console, first)
+    join(console, second)
 
 
 def test_a_code_that_is_created_while_a_device_enrols_gives_its_name_to_no_other(console: Console) -> None:
@@ -146,10 +143,11 @@ def test_a_removal_cancels_spare_codes_and_the_name_can_be_used_again(console: C
 
 
 def test_an_invitation_does_not_outlive_a_removal_by_an_earlier_version(console: Console) -> None:
-    spare = earlier_code(console, "sites")
+    spare = store_single_row(console, "sites")
     site = console.add_site("north")
     console.cloud.now += 1
     console.sites.change_site("north", lambda _: site.model_copy(update={"left_at": utc(console.cloud.now)}))
+    migrate(console.cloud.table)
     assert "was cancelled" in refusal(console, spare)
 
 

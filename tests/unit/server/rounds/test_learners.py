@@ -1,5 +1,6 @@
 """Rounds of a learner, with a small one that adds a row of signed sums to its model in each round."""
 
+import json
 from dataclasses import replace
 
 import numpy as np
@@ -287,6 +288,6 @@ def test_a_linear_layer_is_that_of_the_pooled_examples_and_its_version_an_ordina
     verdict = verify_run(made.runs, made.stores.models, RUN)
     assert (verdict.findings, [one.recomputed for one in verdict.rounds]) == ((), [True])
     publish_model(made.stores, PublishModelRequest(run_id=RUN))
-    assert b"learner" not in made.stores.models.get(keys.model_file("toy", 1, keys.SPEC_FILE))
+    assert json.loads(made.stores.models.get(keys.model_file("toy", 1, keys.SPEC_FILE)))["learner"] is None
     manifest = Manifest.model_validate_json(made.stores.models.get(keys.model_file("toy", 1, keys.MANIFEST_FILE)))
     assert restore_learner(SPEC, manifest) == spec, "a device can solve the layer again"
