@@ -1,4 +1,4 @@
-"""What each of the eight formats has stored opens whole. `formats/pack.py` says what the archives contain."""
+"""What each of the eight formats has stored opens whole. `tests/stored/formats/pack.py` says what the archives contain."""
 
 import csv
 import hashlib
@@ -25,8 +25,9 @@ from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import FakeKms, MemoryTable
 from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.project import ROOT
 
-FORMATS = Path(__file__).with_name("formats")
+FORMATS = ROOT / "tests/stored/formats"
 #: Each format's runs that train. Those with a star are too large for an archive, which has only their records.
 RUNS = {
     1: "kept* cut*",

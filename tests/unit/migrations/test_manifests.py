@@ -1,7 +1,6 @@
 """Manifests of all releases are read whole, keep their bytes, and stay readable for the devices of 0.8."""
 
 import json
-from pathlib import Path
 
 import pytest
 
@@ -18,9 +17,10 @@ from edgetrain.models.evaluation.private_results import list_private_remarks
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.storage.base import parse_record
 from tests.helpers.fakes.stores import Failing
+from tests.helpers.project import ROOT
 
 #: As the releases have stored them.
-STORED = {file.stem: file.read_bytes() for file in sorted(Path(__file__).with_name("manifests").iterdir())}
+STORED = {file.stem: file.read_bytes() for file in sorted((ROOT / "tests/stored/manifests").iterdir())}
 FINDINGS = {"objects": 9, "right": 7, "wrong": 1, "pictures": 4, "ap50": 0.8}
 QUALITY = {"task": "t", "model": "m", "min_score": 0.3, "chosen_on": "test", "test": FINDINGS}
 SHARE = {"run_id": "r", "rounds": 2, "noise_multiplier": 1.5, "sampling_probability": 0.5}

@@ -1,7 +1,6 @@
 """The stored records of runs and trainings keep their meaning. Releases have written those in `runs/`."""
 
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,8 +19,9 @@ from edgetrain.federated.privacy.budgets import compute_spent_epsilon
 from edgetrain.federated.privacy.clipping import adapt_clip_norm, compute_sum_noise
 from edgetrain.server.validation.resuming import check_resumable
 from edgetrain.storage.base import parse_record
+from tests.helpers.project import ROOT
 
-STORED = Path(__file__).with_name("runs")
+STORED = ROOT / "tests/stored/runs"
 TRAINING = {"training_id": "first", "task": "digits"}
 
 
@@ -111,6 +111,6 @@ def test_a_jobs_output_loses_its_test_image() -> None:
 @pytest.mark.parametrize(("errors", "choice"), [({}, "first"), ({"missed": 0, "wrong": 1}, "worst")])
 def test_images_without_counted_errors_were_the_first(errors: dict[str, int], choice: str) -> None:
     scores = {"metrics": {}, "live_version": None, "live_metrics": None, "why": "so"}
-    pictures = [{"row": 0, "truths": [], "found": [], **errors}]
-    stored = {"training_id": "first", "is_good_enough": True, "pictures": pictures, **scores}
+    images = [{"row": 0, "truths": [], "found": [], **errors}]
+    stored = {"training_id": "first", "is_good_enough": True, "pictures": images, **scores}
     assert ScoredModel.model_validate_json(json.dumps(stored)).image_choice == choice

@@ -1,7 +1,6 @@
 """Both formats of `task.json`. Each `spec_*.json` is named after its task, and the commit that wrote it."""
 
 import json
-from pathlib import Path
 
 import pytest
 from pydantic import ValidationError
@@ -18,8 +17,9 @@ from edgetrain.federated.protocol.features import list_required_features
 from edgetrain.inputs import Windows
 from edgetrain.inputs.declarations import describe_encoding, find_served_settings, find_settings
 from edgetrain.models.inference.interfaces import describe_interface
+from tests.helpers.project import ROOT
 
-STORED = {path.stem.split("_")[1]: path.read_text() for path in Path(__file__).parent.glob("spec_*.json")}
+STORED = {path.stem.split("_")[0]: path.read_text() for path in (ROOT / "tests/stored/specs").iterdir()}
 LOG = {"kind": "logs", "channels": ["kwh"], "rate": 1 / 86_400, "length": 8, "hop": 8}
 
 
