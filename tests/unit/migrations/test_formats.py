@@ -1,4 +1,4 @@
-"""What each of the eight formats has stored opens whole. `tests/stored/formats/pack.py` says what the archives contain."""
+"""What each of the eight formats has stored opens whole. `tests/stored/formats/pack.py` has made the archives."""
 
 import csv
 import hashlib
