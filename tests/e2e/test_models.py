@@ -39,7 +39,7 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
     expect(row).to_contain_text(f"{version.metrics['accuracy']:.1%}".replace("%", " %"))
     expect(row.get_by_role("button")).to_have_text(["Details", "Download"])
     row.get_by_role("button", name="Details").click()
-    expect(tab.locator("#at-task")).to_contain_text(version.lineage["dataset_id"])
+    expect(tab.locator("#at-task")).to_contain_text(version.lineage.dataset_id)
     confusion = verdict_on(version).assessment.confusion
     cells = tab.get_by_role("table", name="Confusion matrix").get_by_role("row").nth(4).get_by_role("cell")
     expect(cells).to_have_text([str(confusion["3"].get(str(digit), 0)) for digit in range(10)])

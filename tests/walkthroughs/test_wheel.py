@@ -132,7 +132,9 @@ def installation(wheel: Path, pytestconfig: pytest.Config, tmp_path_factory: pyt
     else:
         user.install(wheel)
     application = Path(
-        user.run("python", "-c", "from edgetrain.deployment import places; print(places.application_dir())").strip()
+        user.run(
+            "python", "-c", "from edgetrain.common.application import places; print(places.application_dir())"
+        ).strip()
     )
     assert application.is_relative_to(user.folder / "home")
     share(application)

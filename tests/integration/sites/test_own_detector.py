@@ -91,7 +91,7 @@ def test_from_sites_to_cameras(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
             patched.setattr("edgetrain.clients.device.api.find_spec", lambda _: None)
             bare.sync()
         assert "run `pip install onnxruntime`" in said[-1]
-        assert "install onnxruntime on it" in shell.run("devices", "list").stdout
+        assert "run `pip install onnxruntime` on the device" in shell.run("devices", "list").stdout
         assert (camera.look(jpeg(640, 480)).version, bare.models.running) == (2, None)
 
         assert json.loads(shell.run("models", "rollback", "dogs", "--json").stdout)["state"] == "ROLLING"

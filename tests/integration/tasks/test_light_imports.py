@@ -77,7 +77,8 @@ from pathlib import Path
 import edgetrain
 from edgetrain.cli.commands import tasks
 from edgetrain.sdk.tasks.building import build_task
-from edgetrain.tasks import phases, registry
+from edgetrain.common import phases
+from edgetrain.tasks import registry
 from edgetrain.tasks.compiler.building import load_or_build
 
 phases.QUIET_SECONDS, notes = 0, []

@@ -20,7 +20,7 @@ WORK = Work("net", "net.py", "folder", steps=2)
 #: A worker with two clients. Its arguments are its number of trainable parameters, and the digest of its results.
 WORKER = """
 import sys
-from benchmarks import step_turns
+from benchmarks.speed import step_turns
 facts = {"trainable": int(sys.argv[1]), "multiply_adds": 5}
 clients = dict.fromkeys("ab", lambda: sum(range(10**6)))
 step_turns.serve(lambda work: step_turns.Loaded(clients, facts, lambda _: sys.argv[2]))

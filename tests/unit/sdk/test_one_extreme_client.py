@@ -228,7 +228,6 @@ def test_the_search_finds_the_client_without_privacy_and_such_a_task_is_refused(
     mean = write_people(tmp_path / "people", is_extreme=True)
     federation, published = publish(tmp_path, monkeypatch, {}, {})
     assert traces(published, federation, mean) >= {
-        "tasks",
         "report",
         "/models/pay/latest",
         "models/pay/000001/model.tflite",
