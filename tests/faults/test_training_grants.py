@@ -96,6 +96,12 @@ def accept_feedback(cloud: FaultyCloud, task: str, name: str) -> None:
     store.add(row, body, media_type="image/jpeg")
 
 
+def is_of_trainings(statement: Statement) -> bool:
+    """A function asks for the migration's progress only when it starts (tests/unit/migrations/test_deployment.py)."""
+    is_ours = statement.role.startswith(STACKS) and not is_by_a_service(statement)
+    return is_ours and row_keys.DYNAMO_MIGRATION not in statement.text
+
+
 @pytest.fixture(scope="module")
 def granted(cloud: FaultyCloud) -> Granted:
     roles = Roles(cloud.connection)
@@ -109,11 +115,7 @@ def granted(cloud: FaultyCloud) -> Granted:
         decided = frozenset(cloud.decisions)
         observed |= decided
         for statement in needed(roles.statements(), sorted(decided, key=repr)):
-            if (
-                statement.role.startswith(STACKS)
-                and not is_by_a_service(statement)
-                and not set(statement.actions) <= KNOWN
-            ):
+            if is_of_trainings(statement) and not set(statement.actions) <= KNOWN:
                 found.setdefault(statement, kind)
     return Granted(cloud, roles, found, frozenset(observed))
 
@@ -133,7 +135,7 @@ def test_what_no_training_needs_is_known(granted: Granted) -> None:
         for statement in granted.roles.statements()
         if statement.role in taken and statement not in granted.needed
     ]
-    ours = [statement for statement in idle if statement.role.startswith(STACKS) and not is_by_a_service(statement)]
+    ours = [statement for statement in idle if is_of_trainings(statement)]
     # These trainings are too short to delete a checkpoint. The one at its time limit does (tests/integration/central).
     ours = [statement for statement in ours if statement.label != "JobRole: s3:DeleteObject"]
     # Endpoints count their answers (tests/integration/serving), but no promotion's self-test.

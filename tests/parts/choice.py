@@ -18,8 +18,8 @@ WIDE_BUDGET = 600
 #: The other files have a chance of one in so many, or a smaller one if they would exceed `TOTAL_BUDGET`.
 TURNS = 16
 WIDE_TURNS = 3
-#: Recorded seconds for new tests, affected ones and the turn together. A slow machine with two cores needs 50 minutes.
-TOTAL_BUDGET = 2600
+#: Recorded seconds for new tests, affected ones and the turn together. A slow machine with two cores needs 40 minutes.
+TOTAL_BUDGET = 2000
 #: A change is wide if more than this share of all test files is within so many steps of it.
 WIDE_SHARE = 0.4
 WIDE_STEPS = 3

@@ -440,6 +440,8 @@ def of_the_api(statement: Statement) -> bool:
     )
     # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
     is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
+    # A function asks for the migration's progress only when it starts (tests/unit/migrations/test_deployment.py).
+    is_used &= row_keys.DYNAMO_MIGRATION not in statement.text
     # Only a large fleet has a stored summary (tests/unit/server/state/test_fleet_load.py).
     is_used &= row_keys.DYNAMO_FLEET_SUMMARIES not in statement.text
     # Only a schedule with ended attempts has any to show (tests/unit/server/operations/test_schedule_history.py).

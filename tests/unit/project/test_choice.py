@@ -63,7 +63,7 @@ def test_a_new_test_runs_beyond_the_budget():
     assert (name_files(choice.new), choice.affected) == (["new"], [])
 
 
-@pytest.mark.parametrize(("new", "others", "turns"), [(0, 60, 3), (0, 100, 4), (1600, 100, 10), (5000, 100, 16)])
+@pytest.mark.parametrize(("new", "others", "turns"), [(0, 60, 3), (0, 80, 4), (1000, 100, 10), (5000, 100, 16)])
 def test_the_turn_of_a_wide_change_shrinks_to_the_time_that_is_left(new, others, turns):
     offers = offer_files(new=new, **{f"other{number}": 100 for number in range(others)})
     assert choose_files(offers, Reach({"new": 0}, {"new"}, "a contract"), "seed").turns == turns
@@ -131,7 +131,7 @@ def test_every_file_of_the_product_affects_tests(dependencies):
 
 def test_after_an_unknown_change_every_file_has_a_chance_within_the_total_budget(dependencies, offers):
     reach = measure_reach(None, dependencies, all_files())
-    choices = [choose_files(offers, reach, str(seed)) for seed in range(90)]
+    choices = [choose_files(offers, reach, str(seed)) for seed in range(150)]
     assert fmean(sum(offer.seconds for offer in choice.chosen) for choice in choices) <= TOTAL_BUDGET
     assert {file for choice in choices for file in name_files(choice.chosen)} == set(name_files(offers))
 
