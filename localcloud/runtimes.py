@@ -28,7 +28,7 @@ def find_python(runtime: str) -> Path | None:
 @cache
 def _locate(program: Path) -> Path | None:
     """Return the interpreter behind a program. A version manager's stand-in fails unless that version is selected."""
-    command = [program, "-I", "-c", "import sys; print(sys.executable)"]
+    command = [str(program), "-I", "-c", "import sys; print(sys.executable)"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     return None if done.returncode else Path(done.stdout.strip())
 
