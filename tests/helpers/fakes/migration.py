@@ -12,15 +12,17 @@ from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.stores import MemoryStore
 
 
-def make_stores(table: Any, models: Any = None, publisher: Any = None) -> Stores:
-    """Return the stores around a DynamoDB client whose table is called `table`."""
+def make_stores(table: Any, models: Any = None, publisher: Any = None, name: str = "table") -> Stores:
+    """Return the stores around a DynamoDB client with a table of this name."""
     models = MemoryStore() if models is None else models
-    return Stores(TableRows(table, "table"), MemoryStore(), MemoryStore(), models, publisher, lambda _: None)
+    return Stores(TableRows(table, name), MemoryStore(), MemoryStore(), models, publisher, lambda _: None)
 
 
-def migrate(table: Any, models: Any = None, publisher: Any = None, *, part: DeploymentPart = "api") -> tuple[str, ...]:
+def migrate(
+    table: Any, models: Any = None, publisher: Any = None, *, part: DeploymentPart = "api", name: str = "table"
+) -> tuple[str, ...]:
     """Run all steps, as the first deployment of a stack does. Return the warnings."""
-    stores = make_stores(table, models, publisher)
+    stores = make_stores(table, models, publisher, name)
     request = uuid4().hex
     running.begin(stores.rows, part, STEPS, request, is_afresh=True)
     assert running.advance(stores, part, STEPS, request)

@@ -101,7 +101,7 @@ def fill_disk(client: Client, patch: pytest.MonkeyPatch, room: int) -> None:
     watch(client, patch, lambda name: full() if name == "file" and next(files) >= room else None)
 
 
-@pytest.mark.parametrize("room", range(6))
+@pytest.mark.parametrize("room", range(5))
 def test_nothing_trains_unless_the_record_of_the_examples_can_be_stored(client: Client, monkeypatch, room: int):
     fill_disk(client, monkeypatch, room)
     done = client.start().take_part(client.cloud.open_round())
@@ -109,8 +109,8 @@ def test_nothing_trains_unless_the_record_of_the_examples_can_be_stored(client: 
     assert "(No space left on device), so nothing was sent" in done.reason
 
 
-#: After three downloads and the record's three files: the result, the opening balance, its place, and the charge.
-@pytest.mark.parametrize("room", range(6, 10))
+#: After three downloads and the record's two files: the result, the opening balance, its place, and the charge.
+@pytest.mark.parametrize("room", range(5, 10))
 def test_with_a_full_disk_nothing_leaves_uncharged_and_nothing_is_lost(client: Client, room: int):
     ticket = client.cloud.open_round(**KEPT)
     with pytest.MonkeyPatch.context() as patch:

@@ -16,8 +16,6 @@ from edgetrain.contracts import (
     ClientSettings,
     CountedUpdate,
     Masks,
-    PrivacyBudget,
-    RunShare,
     StoredFile,
     Ticket,
 )
@@ -44,6 +42,8 @@ from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
+from tests.helpers.fakes.migration import migrate
+from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.fakes.updates import encode, specs_of
 
 
@@ -216,6 +216,9 @@ def test_rows_of_earlier_versions_work_and_get_an_expiry(cloud: Cloud, dynamodb:
     earlier = {("OPEN#digits", "#FLEET"): '{"clients":3000}', ("CHECK-INS#digits", "d-1"): check_in}
     for key, body in earlier.items():
         dynamodb.put_item(TableName=table, Item={**row_key(*key), "body": {"S": body}})
+    models = MemoryStore()
+    models.put(keys.program_pointer("digits"), b"{}")
+    migrate(dynamodb, models, name=table)
     assert cloud.ask("d-1").headers["Retry-After"] == str(limits.IDLE_PAUSE_SECONDS)
     item = TableRows(dynamodb, table).item("CHECK-INS#digits", "d-1")
     assert int(item["expires_at"]["N"]) == START + 30 * 86_400
@@ -508,7 +511,8 @@ def test_a_client_without_a_feature_gets_no_ticket_and_no_seat(cloud: Cloud, ter
     assert cloud.ask("d-2", features=f"later,{feature}").body.requires == (feature,)
 
 
-def test_a_private_run_gives_a_device_tickets_for_its_most_rounds_only(cloud: Cloud) -> None:
+def test_a_private_run_gives_a_device_tickets_for_its_most_rounds_only(cloud: Cloud, dynamodb: Any) -> None:
+    migrate(dynamodb, name=cloud.rounds.tickets._table)
     answers = []
     for number in (1, 2, 3):
         cloud.open(number=number, privacy=ClientPrivacy(clip_norm=1), device_rounds=2)
@@ -517,8 +521,7 @@ def test_a_private_run_gives_a_device_tickets_for_its_most_rounds_only(cloud: Cl
     assert cloud.ask("d-2").status == 200
     charged = {row.client: row.private_rounds["run"].count for row in cloud.rounds.tickets.all_checked_in("digits")}
     assert charged == {"d-1": 2, "d-2": 1}
-    share = RunShare(run_id="run", rounds=3, noise_multiplier=1, sampling_probability=1, clients="devices")
-    assert cloud.rounds.tickets.private_rounds.read(PrivacyBudget(task="digits", runs=(share,))) == [{"run": 2}]
+    assert cloud.rounds.tickets.private_rounds.read("digits") == [{"run": 2}]
 
 
 def test_earlier_programs_keep_their_tickets_but_an_earlier_page_gets_no_masks(cloud: Cloud) -> None:
