@@ -33,7 +33,7 @@ from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.encoders import CSV
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs import encode as log_encode
-from edgetrain.inputs.tables import iso_times, sheets
+from edgetrain.inputs.tables import iso_times, text_rows
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body, read_input_file
 from tests.fuzz import made_tables
@@ -109,8 +109,8 @@ def small_buffers(body: bytes) -> Iterator[None]:
         yield
         return
     with (
-        patch.object(sheets, "PIECE_CHARACTERS", max(len(body) // random.choice((2, 3, 9)), 1)),
-        patch.object(sheets, "MIN_BLOCK_LINES", random.choice((1, sheets.MIN_BLOCK_LINES))),
+        patch.object(text_rows, "PIECE_CHARACTERS", max(len(body) // random.choice((2, 3, 9)), 1)),
+        patch.object(text_rows, "MIN_BLOCK_LINES", random.choice((1, text_rows.MIN_BLOCK_LINES))),
         patch.object(spool, "MEMORY_BYTES", random.choice((0, spool.MEMORY_BYTES))),
         patch.object(log_encode, "WHOLE_FILE_BYTES", 0),
     ):
@@ -134,7 +134,7 @@ def compare_fast_and_careful(body: bytes) -> None:
     with saved(body) as path:
         with small_buffers(body):
             fast = encode_table(path)
-        with patch.object(sheets, "MIN_BLOCK_LINES", 10**9), patch.object(iso_times, "MIN_CELLS", 10**9):
+        with patch.object(text_rows, "MIN_BLOCK_LINES", 10**9), patch.object(iso_times, "MIN_CELLS", 10**9):
             careful = encode_table(path)
     assert fast == careful, f"fast: {str(fast)[:300]}\ncareful: {str(careful)[:300]}"
     if isinstance(fast, str):

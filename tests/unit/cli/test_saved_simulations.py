@@ -15,7 +15,7 @@ from edgetrain.common import whole_folders
 from edgetrain.common.text.brevity import Detail, condense, is_round_shown
 from edgetrain.common.whole_files import write_files
 from edgetrain.errors import UsageError
-from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables import text_rows
 from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.predictions import predict_in_batches
@@ -112,9 +112,9 @@ def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypa
 
 def test_the_file_is_parsed_once_and_all_is_saved_before_the_baselines(monkeypatch):
     parsed = []
-    split = sheets.split_text
+    split = text_rows.split_text
     saved = []
-    monkeypatch.setattr(sheets, "split_text", lambda *given: parsed.append(1) or split(*given))
+    monkeypatch.setattr(text_rows, "split_text", lambda *given: parsed.append(1) or split(*given))
 
     def interrupt(_rows):
         saved.extend(path.name for path in Path("trial").iterdir())
@@ -207,7 +207,7 @@ def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
     Path("new.csv").write_text(Path("soil.csv").read_text().replace("loam", "peat"))
     expected = edgetrain.predict("trial", "new.csv")
     monkeypatch.setattr("edgetrain.sdk.models.inputs.MAX_WHOLE_BYTES", 0)
-    monkeypatch.setattr(sheets, "PIECE_CHARACTERS", 16_000)
+    monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 16_000)
     monkeypatch.setattr(row_batches, "MIN_ROWS", 1)
     calls = []
     run = FrozenModel.run

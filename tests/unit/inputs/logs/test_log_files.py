@@ -135,7 +135,7 @@ def test_times_at_the_end_of_all_numbers_or_dates_do_not_overflow():
 def test_a_last_line_that_is_cut_off_is_left_out_with_a_note(tmp_path, monkeypatch, end, characters):
     if characters:
         monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-        monkeypatch.setattr("edgetrain.inputs.tables.sheets.PIECE_CHARACTERS", characters)
+        monkeypatch.setattr("edgetrain.inputs.tables.text_rows.PIECE_CHARACTERS", characters)
     (path := tmp_path / "day.csv").write_text(write_log() + end)
     with path.open("rb") as file:
         batches = [*encode.encode_file(SETTINGS, file, InputOrigin("day.csv"))]

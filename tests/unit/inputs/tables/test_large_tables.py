@@ -15,7 +15,7 @@ import pytest
 from edgetrain.common import spool
 from edgetrain.common.text import decoding
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.tables import iso_times, quotes, sheets
+from edgetrain.inputs.tables import iso_times, quotes, text_rows
 from edgetrain.inputs.tables.blocks import split_text
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.columns import Columns, Date, Number
@@ -116,8 +116,8 @@ def ask_everything(path, reading):
 @pytest.fixture
 def small_pieces(monkeypatch):
     def use(characters, memory=spool.MEMORY_BYTES):
-        monkeypatch.setattr(sheets, "MIN_BLOCK_LINES", 1)
-        monkeypatch.setattr(sheets, "PIECE_CHARACTERS", characters)
+        monkeypatch.setattr(text_rows, "MIN_BLOCK_LINES", 1)
+        monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", characters)
         monkeypatch.setattr(spool, "MEMORY_BYTES", memory)
 
     return use

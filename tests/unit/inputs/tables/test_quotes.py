@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables import text_rows
 from edgetrain.inputs.tables.reading import JOINED, Reading, read_table
 
 MESSAGES = "ham\tsee you at home\nspam\twin a prize now\nham\tcall me back later\n"
@@ -27,7 +27,7 @@ def read(text, **reading):
     ids=["closed by another text", "never closed", "too long"],
 )
 def test_between_tabs_a_stray_quote_is_part_of_its_text(texts, form, piece, monkeypatch):
-    monkeypatch.setattr(sheets, "PIECE_CHARACTERS", piece)
+    monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", piece)
     rows = "".join(form.format(text=text, label="bad") for text in texts)
     table = read(form.format(text="text", label="label") + rows)
     assert table.columns[table.find("text")].tolist() == texts

@@ -11,7 +11,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import read_cell_text
 from edgetrain.inputs.tables.pieces import read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.sheets import MIN_BLOCK_LINES
+from edgetrain.inputs.tables.text_rows import MIN_BLOCK_LINES
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
 from tests.helpers.typed_rows import LOOKALIKES, NAMES
 

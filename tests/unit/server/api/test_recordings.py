@@ -20,7 +20,7 @@ from edgetrain.contracts import DataIndex
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Arrays, Sound, Windows
 from edgetrain.inputs.logs import encode, reader
-from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables import text_rows
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.predictor import Predictor
@@ -126,8 +126,8 @@ def test_the_caller_says_where_the_times_are(serve):
 def test_a_long_log_is_read_in_pieces_as_a_short_one_is(serve, monkeypatch, encoding, ending, order):
     serve(WINDOWS)
     monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-    monkeypatch.setattr(sheets, "HEAD_CHARACTERS", 200)
-    monkeypatch.setattr(sheets, "PIECE_CHARACTERS", 100)
+    monkeypatch.setattr(text_rows, "HEAD_CHARACTERS", 200)
+    monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 100)
     text = (format_log(ROWS[::order][:25]) + format_log(ROWS[::order][25:])).replace(",", ";").replace(".", ",")
     Path("log.csv").write_text(text, encoding, newline=ending)
     found = edgetrain.predict("model", "log.csv")
@@ -142,9 +142,9 @@ def test_a_longer_log_needs_no_more_memory(serve, monkeypatch):
     serve(WINDOWS)
     monkeypatch.setattr(reader, "BATCH_NUMBERS", 2000)
     monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-    monkeypatch.setattr(sheets, "HEAD_CHARACTERS", 2000)
+    monkeypatch.setattr(text_rows, "HEAD_CHARACTERS", 2000)
     monkeypatch.setattr("edgetrain.common.text.decoding.READ_BYTES", 2000)
-    monkeypatch.setattr(sheets, "PIECE_CHARACTERS", 12_000)
+    monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 12_000)
     peaks = []
     for count in (4_000, 4_000, 24_000):
         Path("log.csv").write_text(format_log({"time": 100 * at, "Höhe": 1, "b": 0} for at in range(count)), "utf-8")
