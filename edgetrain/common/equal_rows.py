@@ -23,6 +23,8 @@ MIN_COMMON_COUNT: Final = 20
 MIN_COMMON_SHARE: Final = 0.05
 #: All inputs are common if their values allow at most this many combinations for each example.
 MAX_COMBINATIONS: Final = 2
+#: The rows of a long table that are looked at first.
+FIRST_ROWS: Final = 1024
 # Rows are hashed in blocks of about this many numbers, which bounds the temporary copies.
 NUMBERS_AT_ONCE: Final = 1 << 17
 
@@ -52,6 +54,20 @@ def _make_factors(width: int) -> Keys:
     return np.asarray(np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1))
 
 
+def has_many_combinations(x: Array, examples: int) -> bool:
+    """Return whether the first rows of a long table already rule out `has_few_combinations`."""
+    if len(x) <= 2 * FIRST_ROWS:
+        return False
+    combinations = 1
+    for column in x[:FIRST_ROWS].reshape(FIRST_ROWS, -1).T:
+        # A column with two values may be one of a one-hot group, which does not double the combinations.
+        if (count := len(np.unique(column))) > 2:
+            combinations *= count
+        if combinations > MAX_COMBINATIONS * examples:
+            return True
+    return False
+
+
 def has_few_combinations(x: Array, examples: int) -> bool:
     """Return whether inputs like `x` are often equal by chance among this many examples.
 
@@ -62,6 +78,8 @@ def has_few_combinations(x: Array, examples: int) -> bool:
     `x` is [rows, ...], and callers pass each distinct input once. Only its columns' values are used, so `examples` may
     differ from its number of rows.
     """
+    if has_many_combinations(x, examples):
+        return False
     combinations = 1
     is_set = np.zeros(len(x), np.bool_)  # the rows that have a 1 in the current group of one-hot columns
     group_size = 0

@@ -19,6 +19,8 @@ IGNORED: Final = "ignored"
 WITH_RARE: Final = "with_rare"
 #: The key of the column that names the rows' sources, such as their patients.
 SOURCE_COLUMN: Final = "sources"
+#: The key that is set if test rows are drawn by a quick hash.
+QUICK_DRAWS: Final = "quick_draws"
 
 
 def columns_document(entries: Sequence[Mapping[str, Any]], missing: Sequence[str]) -> dict[str, Any]:
@@ -50,14 +52,13 @@ def has_dates(document: Mapping[str, Any] | None) -> bool:
 def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | None:
     """Return the part of a stored form that says what a model's inputs mean.
 
-    That is all but the notations, `IGNORED`, `WITH_RARE` and `SOURCE_COLUMN`.
+    That is all but the notations, `IGNORED`, `WITH_RARE`, `SOURCE_COLUMN` and `QUICK_DRAWS`.
     Imported data record the checksum of this part, so a change to the rest needs no new import.
     """
     if document is None:
         return None
-    return {
-        name: value for name, value in document.items() if name not in (NOTATIONS, IGNORED, WITH_RARE, SOURCE_COLUMN)
-    }
+    others = (NOTATIONS, IGNORED, WITH_RARE, SOURCE_COLUMN, QUICK_DRAWS)
+    return {name: value for name, value in document.items() if name not in others}
 
 
 def _is_notation(name: str, value: Any) -> bool:

@@ -60,7 +60,8 @@ def make_parts(
     # these, so that a new column moves no row to the other side.
     original_x = columns.drop_added(x) if columns and columns.added else None
     sources = persons if sources is None else sources
-    tested = sides.choose_rows(hold_out, client, x, y, sources, original_x, later)
+    quick_draws = columns is not None and columns.quick_draws
+    tested = sides.choose_rows(hold_out, client, x, y, sources, original_x, later, quick_draws=quick_draws)
     for held_out, rows in ((False, ~tested), (True, tested)):
         if rows.any() or not (held_out or len(rows)):
             yield ClientPart(

@@ -50,6 +50,9 @@ from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.survey import MAX_CATEGORIES, explain_left_out
 from edgetrain.notes import find_note
 
+#: A task that is generated from this many rows gets `quick_draws`.
+MANY_ROWS: Final = 500_000
+
 
 @dataclass(frozen=True)
 class Network:
@@ -158,6 +161,8 @@ def task_source(
         lines.append(f"ignored={format_value([*survey.unused])}")
     if survey.source_column:
         lines.append(f"sources={quote_text(survey.source_column)}")
+    if survey.columns.quick_draws or (survey.rows >= MANY_ROWS and origin.kind == "clients" and not survey.is_sample):
+        lines.append("quick_draws=True")
     listed = "".join(f"    {line},\n" for line in lines)
     if any(isinstance(one, Date) and TREND in one.parts for one in survey.columns.columns):
         listed = f"    # A date's mean and deviation are in years, counted from {START.year}.\n{listed}"

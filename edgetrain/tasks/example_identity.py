@@ -17,7 +17,15 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.equal_rows import MIN_COMMON_COUNT, MIN_COMMON_SHARE, Keys, Mask, has_few_combinations, hash_rows
+from edgetrain.common.equal_rows import (
+    MIN_COMMON_COUNT,
+    MIN_COMMON_SHARE,
+    Keys,
+    Mask,
+    has_few_combinations,
+    has_many_combinations,
+    hash_rows,
+)
 
 # The list also has names of `equal_rows`, which other modules import from here.
 __all__ = [
@@ -45,6 +53,13 @@ def draw_by_content(contents: Iterable[bytes], seed: int) -> Array:
     return hash_contents(contents, seed.to_bytes(8)) / 2.0**64
 
 
+def _mix(keys: Keys) -> Keys:
+    """Return evenly spread numbers, even for similar keys, by the last step of the generator SplitMix64."""
+    keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
+    keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
+    return keys ^ (keys >> 31)
+
+
 @dataclass(frozen=True)
 class Identities:
     """The `keys` of some examples, and the hashes of their `inputs`. The two differ only for common inputs.
@@ -56,11 +71,14 @@ class Identities:
     inputs: Keys
     repeats: npt.NDArray[np.int64]
 
-    def draw(self, x: Array, seed: int) -> Array:
+    def draw(self, x: Array, seed: int, *, is_quick: bool = False) -> Array:
         """Return each example's number from 0 to 1. `x` has the inputs from which these identities were made.
 
-        An example with a common input draws by its key, and any other by its input's bytes.
+        An example with a common input draws by its key, and any other by its input's bytes. If the draw `is_quick`,
+        all draw by their keys, and without SHA-256, which would take longer than all other steps of a large import.
         """
+        if is_quick:
+            return _mix(self.keys ^ hash_contents([seed.to_bytes(8)])[0]) / 2.0**64
         draws = draw_by_content((row.tobytes() for row in x), seed)
         is_common = self.keys != self.inputs
         draws[is_common] = draw_by_content((int(key).to_bytes(8) for key in self.keys[is_common]), seed)
@@ -87,11 +105,12 @@ class RowIdentifier:
         """Identify the next part of a data set that has about this many `examples`."""
         inputs = hash_rows(x)
         repeats = np.zeros(len(x), np.int64)
-        # `firsts` has the first row of each distinct input, and `counts[groups]` how often each row's input occurs. An
-        # input is common if it is frequent, or if the columns allow only few different inputs at all.
-        _, firsts, groups, counts = np.unique(inputs, return_index=True, return_inverse=True, return_counts=True)
-        is_common = counts[groups] >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(x))
-        is_common |= len(x) > 0 and has_few_combinations(x if len(firsts) == len(x) else x[firsts], examples)
+        # An input is common if it is frequent, or if the columns allow only few different inputs at all.
+        different, counts = np.unique(inputs, return_counts=True)
+        is_common = np.isin(inputs, different[counts >= max(MIN_COMMON_COUNT, MIN_COMMON_SHARE * len(x))])
+        if len(x) and not has_many_combinations(x, examples):
+            firsts = np.unique(inputs, return_index=True)[1] if len(different) < len(x) else slice(None)
+            is_common |= has_few_combinations(x[firsts], examples)
         if not is_common.any():
             return Identities(inputs, inputs, repeats)
         rows = np.flatnonzero(is_common)

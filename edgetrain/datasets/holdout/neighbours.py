@@ -242,7 +242,9 @@ def _find_hop(earlier: Array, later: Array) -> int | None:
     """Return the place in `earlier` from which on it is the beginning of `later`, with `SHARED` different numbers."""
     # Each place of the later row's first number is a possible hop. Only the first few are tried, which bounds the time
     # for rows with many equal numbers.
-    for hop in (np.flatnonzero(earlier[1:] == later[0])[:MAX_HOPS] + 1).tolist():
+    hops = np.flatnonzero(earlier[1:] == later[0])[:MAX_HOPS] + 1
+    # The earlier row's last number has to fit, too, which rules out most hops at once.
+    for hop in hops[later[-hops - 1] == earlier[-1]].tolist():
         if np.array_equal(earlier[hop:], later[:-hop]) and len(np.unique(earlier[hop:])) >= SHARED:
             return int(hop)
     return None

@@ -16,6 +16,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.datasets.holdout.decided_sides import DecidedSides
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.source_sides import SourceSides
 from edgetrain.datasets.holdout.sources import Sources
@@ -43,7 +44,7 @@ class Sides:
         self._keys = list[Keys]()
         self._sources = SourceSides()
         #: Whether an example is tested, for those whose copy another client could decide differently.
-        self._decided: dict[int, bool] = {}
+        self._decided = DecidedSides()
         #: The hash that a row had with earlier columns, by its present one.
         self._recoded: dict[int, int] = {}
 
@@ -66,6 +67,8 @@ class Sides:
         sources: Sources | None = None,
         first_x: Array | None = None,
         later: Mask | None = None,
+        *,
+        quick_draws: bool = False,
     ) -> Mask:
         """Return which of a client's examples are test examples.
 
@@ -78,6 +81,7 @@ class Sides:
             first_x: if the task has grown, the inputs as its first version encoded them. They decide the draws, so that
                 a new column moves no row.
             later: the rows of the last sources of ordered data, which are tested unless they have trained.
+            quick_draws: the setting of the task's `Columns`.
         """
         if later is not None and hold_out.last and not later.any():
             later = None
@@ -122,11 +126,12 @@ class Sides:
                 return np.asarray(is_new)
         if sources is not None:
             return self.choose_sources(hold_out, client, sources, earlier, y)
+        draws = first.draw(x if first_x is None else first_x, hold_out.seed, is_quick=quick_draws)
         if first_x is None:
-            return self.choose(hold_out, client, rows.keys, rows.draw(x, hold_out.seed), earlier)
+            return self.choose(hold_out, client, rows.keys, draws, earlier)
         # Rows that are copies under the present columns all take the draw of the first of them.
         _, originals, copies = np.unique(rows.keys, return_index=True, return_inverse=True)
-        return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
+        return self.choose(hold_out, client, rows.keys, draws[originals[copies]], earlier)
 
     def choose_sources(
         self, hold_out: ImportHoldOut, client: str, sources: Sources, earlier: Array, y: Array | None = None
@@ -178,11 +183,11 @@ class Sides:
             tested = np.isin(keys, keys[tested & ~is_free]) | tested
             tested &= ~np.isin(keys, keys[earlier < TEST])
         # A copy of a previous client's example follows that one, unless it was for training or validation before.
-        for row, key in enumerate(keys.tolist() if self._decided else ()):
-            if key in self._decided and earlier[row] >= TEST:
-                tested[row] = self._decided[key]
-                is_free[row] = False
-        distinct_keys = 1 + np.count_nonzero(np.diff(np.sort(keys)))
+        rising = np.sort(keys)
+        copies = np.flatnonzero(np.isin(keys, rising[self._decided.find(rising)[0]]) & (earlier >= TEST))
+        tested[copies] = self._decided.find(keys[copies])[1]
+        is_free[copies] = False
+        distinct_keys = 1 + np.count_nonzero(np.diff(rising))
         # This is the expected size of the whole test set without copies, estimated from this client's share of them.
         is_tiny = share * total * distinct_keys / len(keys) < MIN_EXPECTED
         # All examples are copies of one, so keeping them together would leave a side empty. They are divided by
@@ -199,7 +204,7 @@ class Sides:
             # No client's share exceeds this maximum. So every client would give a higher draw to training, and those
             # keys need not be remembered.
             is_disputable = tested | (draws < max(share, MAX_OF_A_CLIENT)) | is_tiny
-            self._decided.update(zip(keys[is_disputable].tolist(), tested[is_disputable].tolist(), strict=True))
+            self._decided.add(keys[is_disputable], tested[is_disputable])
         return tested
 
     def describe_copies(self, recurring: Keys | None = None) -> list[str]:

@@ -169,7 +169,8 @@ class Differences:
     def _add(self, client: str, x: Array | None, y: Array) -> None:
         """Count a client's classes, and with `x` keep what is needed to compare it."""
         if self._task.kind == "classification" and y.ndim == 1:
-            counts = {self._task.labels[int(number)]: count for number, count in sorted(Counter(y.tolist()).items())}
+            numbers, sizes = np.unique(y, return_counts=True)
+            counts = {self._task.labels[int(number)]: int(size) for number, size in zip(numbers, sizes, strict=True)}
             self._counts.update(counts)
             if x is not None:
                 self._add_words(self._learned[0], client, counts)

@@ -148,6 +148,8 @@ class TableSource(ClientSource):
         description |= {name: value for name, value in options.items() if value not in (None, (), {})}
         if self._form.columns and self._form.columns.sources:
             description["sources"] = self._form.columns.sources
+        if self._form.columns and self._form.columns.quick_draws:
+            description["quick_draws"] = True
         if self._hold_out.last:
             description["order"] = "time"  # imports in the order of the files have another id
         if len(self._form.learned) == 1:
@@ -350,7 +352,7 @@ def group_rows(table: Table, place: int) -> list[tuple[str, Any]]:
     # Different cells may have the same text, so they are numbered again. Sorting the rows by that number puts each
     # group together.
     names, name_of_cell = np.unique([*map(read_cell_text, cells)], return_inverse=True)
-    name_of_row = name_of_cell[cell_of_row]
+    name_of_row = name_of_cell.astype(np.min_scalar_type(len(names)))[cell_of_row]  # small types are sorted faster
     ends = np.bincount(name_of_row).cumsum()
     groups = np.split(np.argsort(name_of_row, kind="stable"), ends[:-1])
     return list(zip(names.tolist(), groups, strict=True))

@@ -140,9 +140,10 @@ def check_form(where: str, x: Array, y: Array) -> None:
 
 def first_outside(values: FloatArray, x_range: tuple[float, float] | None) -> tuple[int, int] | None:
     """Return the sample and the position in it of the first number that is not finite or out of range, or None."""
-    low, high = x_range or (-np.inf, np.inf)
-    with np.errstate(invalid="ignore"):
-        good = np.isfinite(values) & (values >= low) & (values <= high)
+    good = np.isfinite(values)
+    if x_range is not None:
+        with np.errstate(invalid="ignore"):
+            good &= (values >= x_range[0]) & (values <= x_range[1])
     if good.all():
         return None
     sample, number = np.argwhere(~good.reshape(len(values), -1))[0]

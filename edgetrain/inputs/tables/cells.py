@@ -41,6 +41,8 @@ FIRST_ROWS: Final = 10_000
 #: Models compute in float32, which has no larger number.
 MAX_NUMBER: Final = float(np.finfo(np.float32).max)
 TOO_LARGE_NUMBER: Final = "expected a number that float32 has"
+#: The rows of a piece in which its different cells are expected.
+INDEXED_FIRST: Final = 2048
 #: A packed column remembers its different cells if their positions fit into 16 bits.
 MAX_INDEXED: Final = 2**16
 
@@ -146,10 +148,10 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
         is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
         # Only the first cell of each run of equal ones is compared. `np.unique` sorts these, so `order` restores the
         # order of their first occurrence, and `in_column` maps each to its position in the whole column.
-        _, firsts, part_codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
+        firsts, part_codes = _index_keys(keys[is_new])
         order = np.argsort(firsts)
         in_column = np.empty(len(order), np.intp)
-        different = decode_cells(part[is_new][firsts[order]]).tolist()
+        different = decode_cells(part[np.flatnonzero(is_new)[firsts[order]]]).tolist()
         in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
         # `is_new.cumsum() - 1` is the run of each row.
         codes[begin : begin + len(part)] = in_column[part_codes][is_new.cumsum() - 1]
@@ -157,6 +159,17 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
     if len(places) < MAX_INDEXED:
         cells.indexed = [*places], codes.astype(np.min_scalar_type(len(places)))
     return [*places], codes
+
+
+def _index_keys(keys: Array) -> tuple[Array, Array]:
+    """Return the first row of each different key in their sorted order, and each row's position among them."""
+    # Mostly the first rows have all keys, and looking the others up is faster than sorting them.
+    different, firsts = np.unique(keys[:INDEXED_FIRST], return_index=True)
+    if 2 * len(different) < INDEXED_FIRST < len(keys):
+        codes = np.searchsorted(different, keys).clip(max=len(different) - 1)
+        if (different[codes] == keys).all():
+            return firsts, codes
+    return np.unique(keys, return_index=True, return_inverse=True)[1:]
 
 
 def get_content(cells: Cells) -> str | None:

@@ -21,7 +21,7 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.phases import track
-from edgetrain.contracts.columns import IGNORED, SOURCE_COLUMN, WITH_RARE, column_entries, columns_document
+from edgetrain.contracts.columns import IGNORED, QUICK_DRAWS, SOURCE_COLUMN, WITH_RARE, column_entries, columns_document
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_proven_marks
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
@@ -41,6 +41,9 @@ BUCKETS = 4096
 MAX_BUCKETS = 65_536
 #: The most hashed inputs of all rows of a table: 2 GiB.
 MAX_TEXT_INPUTS: Final = 2**29
+#: Encoded columns wait until they have this many bytes in a row, and are then written this many rows at a time.
+MAX_WAITING_BYTES: Final = 64
+FILLED_ROWS: Final = 2048
 
 
 @dataclass(frozen=True)
@@ -127,7 +130,10 @@ class Category:
         """
         chosen, gaps = read_categories(table, place, [*map(str, self.values)], alone=alone, has_rare=has_rare)
         # `chosen` is negative for a gap or an unknown word, which therefore sets no input.
-        return chosen[:, None] == np.arange(len(self.values)), gaps
+        rows = np.flatnonzero(chosen >= 0)
+        inputs = np.zeros((len(chosen), len(self.values)), np.bool_)
+        inputs[rows, chosen[rows]] = True
+        return inputs, gaps
 
 
 @dataclass(frozen=True)
@@ -238,12 +244,15 @@ class Columns:
         ignored: Columns that are left out on purpose, and so get no note in a prediction.
         with_rare: Columns whose rare categories are left out on purpose, and so get no note either.
         sources: The column of ids, such as a patient's, whose rows are all trained on or all tested.
+        quick_draws: Draw the test rows of imports and simulations by a quicker hash, as tasks that are generated from
+            large tables do. A change chooses other rows, so a model that was saved before may have trained on them.
     """
 
     added: tuple[str, ...] = ()
     ignored: tuple[str, ...] = ()
     with_rare: tuple[str, ...] = ()
     sources: str | None = None
+    quick_draws: bool = False
 
     def __init__(
         self,
@@ -253,6 +262,7 @@ class Columns:
         ignored: Sequence[str] = (),
         with_rare: Sequence[str] = (),
         sources: str | None = None,
+        quick_draws: bool = False,
     ) -> None:
         if not columns or not all(isinstance(column, Column) for column in columns):
             raise TypeError("Columns takes at least one Number, Category, Date or Text")
@@ -262,6 +272,7 @@ class Columns:
         self.ignored = (ignored,) if isinstance(ignored, str) else tuple(map(str, ignored))
         self.with_rare = (with_rare,) if isinstance(with_rare, str) else tuple(map(str, with_rare))
         self.sources = None if sources is None else str(sources)
+        self.quick_draws = bool(quick_draws)
         self.names = tuple(column.name for column in columns)
         scales: list[tuple[float, float]] = []
         for column in columns:
@@ -294,6 +305,7 @@ class Columns:
             ignored=ignored,
             with_rare=with_rare,
             sources=document.get(SOURCE_COLUMN),
+            quick_draws=document.get(QUICK_DRAWS, False),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -301,7 +313,8 @@ class Columns:
         named = {"added": self.added, IGNORED: self.ignored, WITH_RARE: self.with_rare}
         lists = {key: [*names] for key, names in named.items() if names}
         sources = {SOURCE_COLUMN: self.sources} if self.sources else {}
-        return {**columns_document([*map(describe_column, self.columns)], self.missing), **lists, **sources}
+        draws = {QUICK_DRAWS: True} if self.quick_draws else {}
+        return {**columns_document([*map(describe_column, self.columns)], self.missing), **lists, **sources, **draws}
 
     @property
     def text_inputs(self) -> int:
@@ -386,7 +399,8 @@ class Columns:
                 "divide the table, or train a task whose Text has fewer `buckets`"
             )
         x = np.empty((len(table), self.width), np.float32)
-        # `begin` is the position of the next input in an example. `track` shows the progress of an import.
+        # `waiting` are the inputs from position `begin` on. `track` shows the progress of an import.
+        waiting = list[Array]()
         begin = 0
         pairs = zip(self.columns, places, strict=True)
         for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
@@ -397,14 +411,17 @@ class Columns:
             # An empty text is no loss, because it simply has no words.
             if not column.gaps and not isinstance(column, Text):
                 table.note(describe_unmarked_gaps(f"Gaps in {table.describe_column(place)}"), gaps)
-            parts = (inputs, gaps[:, None]) if column.gaps else (inputs,)
-            for part in parts:
+            if inputs.dtype == np.float64:
                 with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
-                    x[:, begin : begin + part.shape[1]] = part
-                begin += part.shape[1]
-            # Only a number can overflow, and it is its column's first input, so only that one is checked.
-            if not (finite := np.isfinite(x[:, begin - inputs.shape[1] - column.gaps])).all():
-                raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: {TOO_LARGE_NUMBER}")
+                    inputs = inputs.astype(np.float32)
+                # Only a number can overflow, and it is its column's first input.
+                if not (finite := np.isfinite(inputs[:, 0])).all():
+                    raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: {TOO_LARGE_NUMBER}")
+            waiting += [inputs, gaps[:, None]] if column.gaps else [inputs]
+            if sum(part.itemsize * part.shape[1] for part in waiting) >= MAX_WAITING_BYTES:
+                begin = _fill(x, begin, waiting)
+                waiting = []
+        _fill(x, begin, waiting)
         return x
 
     def _read_frame(self, frame: Any) -> Table:
@@ -414,6 +431,16 @@ class Columns:
                 f"the rows are {type(frame).__name__}: expected a DataFrame; `edgetrain.encode` takes other forms"
             )
         return replace(table_of_frame("the DataFrame", frame), missing={text.lower() for text in self.missing})
+
+
+def _fill(x: Array, begin: int, parts: Sequence[Array]) -> int:
+    """Write inputs side by side into the examples `x`, from the position `begin`, and return the position after them."""
+    end = begin + sum(part.shape[1] for part in parts)
+    # Few rows at a time stay in the processor's cache. Whole columns would each pass through all of `x`.
+    for first in range(0, len(x), FILLED_ROWS) if parts else ():
+        rows = slice(first, first + FILLED_ROWS)
+        np.concatenate([part[rows] for part in parts], 1, out=x[rows, begin:end])
+    return end
 
 
 def name_category(column: str, value: str) -> str:

@@ -1,15 +1,11 @@
-"""Turn blocks of rows into a table's columns. NumPy parses plain numbers from their bytes.
+"""Turn blocks of rows into the columns of a large table.
 
-`reading.join_pieces` calls `pack_columns` for large tables. Each block's column becomes a `Piece` of a `PackedColumn`
-(`packed.py`). Its `content` records whether all cells are numbers, or all are codes such as ids, so that later readers
-can skip the work for each cell. This is only a shortcut: a piece that it does not recognise gets no `content`, and its
-cells are later parsed in the slower, general way.
-
-A `Block` is some consecutive rows of a file, stored by column. Its text is mostly in arrays of NumPy's kind "S": bytes
-that are padded with zeros to one width. `view_bytes` shows such an array as uint8 [cells, width]. A *gap* is a cell
-without a value. The `spool` keeps arrays in memory up to a limit, and further ones in a temporary file.
+Each block's column becomes a `Piece` of a `PackedColumn` (`packed.py`). Its `content` records whether all cells are
+numbers, or all are codes such as ids, so that later readers can skip the work for each cell. This is only a shortcut:
+a piece that gets no `content` is parsed later, in the slower, general way.
 """
 
+import sys
 from collections.abc import Iterable
 from typing import Final
 
@@ -17,13 +13,13 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import Spool
-from edgetrain.inputs.tables.blocks import SPACE, Block, view_bytes
+from edgetrain.inputs.tables.blocks import Block, view_bytes
 from edgetrain.inputs.tables.cells import TEXT, is_gap
 from edgetrain.inputs.tables.packed import Content, PackedColumn, Piece
 
 #: For each byte, whether it is a digit, and whether it is a character that no number has.
-IS_DIGIT: Final = np.array([bytes([code]).isdigit() for code in range(256)])
-IS_TEXT: Final = np.array([TEXT.match(chr(code)) is not None for code in range(256)])
+IS_DIGIT: Final = bytes(bytes([code]).isdigit() for code in range(256))
+IS_TEXT: Final = bytes(TEXT.match(chr(code)) is not None for code in range(256))
 #: The number of cells that are tested before a whole piece is. They rule out most columns of words at little cost.
 FIRST_CELLS: Final = 8
 
@@ -58,16 +54,15 @@ def _pack_piece(cells: Array, spool: Spool) -> Piece:
 
 def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers or gaps; otherwise None."""
-    # An empty cell begins with the zero byte of its padding.
-    is_number = view_bytes(cells)[:, 0] > 0
+    if (parsed := _parse_numbers(cells)) is not None:
+        return parsed
+    # Gaps may be empty, or written as `NA` or `?`, so try again with only the cells that have a digit.
+    is_number = _has_any(cells, IS_DIGIT)
+    others = cells[~is_number]
+    if not all(map(is_gap, set(others[others != b""].tolist()))):
+        return None
     if (parsed := _parse_numbers(cells[is_number])) is None:
-        # Gaps may also be written as `NA` or `?`, so try again with only the cells that have a digit.
-        is_number = np.asarray(IS_DIGIT[view_bytes(cells)].any(1))
-        if not all(map(is_gap, set(cells[~is_number].tolist()))):
-            return None
-        if (parsed := _parse_numbers(cells[is_number])) is None:
-            return None
-    # Gaps stay NaN.
+        return None
     values = np.full(len(cells), np.nan)
     content, values[is_number] = parsed
     return content, values
@@ -77,27 +72,32 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers; otherwise None."""
     if not len(cells):
         return "unmarked", np.empty(0)
-    # Write all cells as one line with semicolons, which `np.loadtxt` parses in a single call.
-    padded = view_bytes(cells.astype(f"S{cells.itemsize + 1}"))
-    padded[:, -1] = ord(";")
-    # The zeros of the padding become spaces, which the parser skips.
-    padded += (padded == 0) * np.uint8(SPACE)
-    line = padded.tobytes()[:-1]
-    has_comma = b"," in line
-    has_point = b"." in line
-    # With both marks, one may separate thousands. That, and control characters, are left to the general parser.
-    if (has_comma and has_point) or padded.min() < SPACE:
+    characters = cells.tobytes()
+    has_comma = b"," in characters
+    has_point = b"." in characters
+    # With both marks, one may separate thousands. That is left to the general parser.
+    if has_comma and has_point:
         return None
+    if has_comma:
+        cells = np.frombuffer(characters.replace(b",", b"."), cells.dtype)
     try:
-        values = np.loadtxt([line.replace(b",", b".").decode("ascii")], delimiter=";", comments=None, ndmin=1)
+        values = _parse_floats(cells)
     except ValueError:
         return None
-    # A semicolon inside a cell gives too many values.
-    if len(values) != len(cells) or np.isinf(values).any():
+    if not np.isfinite(values).all():
         return None
     if has_comma:
         return ",", values
     return "." if has_point else "unmarked", values
+
+
+def _parse_floats(cells: Array) -> Array:
+    """Return byte strings as float64, or raise `ValueError`."""
+    if len(cells) <= FIRST_CELLS or "pyarrow.compute" not in sys.modules:  # importing it would take longer
+        return cells.astype(np.float64)
+    from edgetrain.inputs.tables.arrow_text import parse_floats
+
+    return parse_floats(cells)
 
 
 def _are_codes(cells: Array) -> bool:
@@ -105,6 +105,11 @@ def _are_codes(cells: Array) -> bool:
 
     Any `#` makes the result false, because a spreadsheet's error such as `#DIV/0!` looks like a code but is a gap.
     """
-    data = view_bytes(cells)
-    is_code = IS_DIGIT.take(data).any(1) & IS_TEXT.take(data).any(1)
-    return bool((is_code | (data[:, 0] == 0)).all() and not (data == ord("#")).any())
+    is_code = _has_any(cells, IS_DIGIT) & _has_any(cells, IS_TEXT)
+    return bool((is_code | (view_bytes(cells)[:, 0] == 0)).all() and b"#" not in cells.tobytes())
+
+
+def _has_any(cells: Array, is_wanted: bytes) -> Array:
+    """Return which byte strings have a wanted byte. `is_wanted` has a 1 or a 0 for each byte."""
+    # A byte string of only zeros is empty.
+    return np.asarray(np.frombuffer(cells.tobytes().translate(is_wanted), cells.dtype) != b"")

@@ -4,6 +4,7 @@ import csv
 import io
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from importlib.util import find_spec
 from itertools import chain, islice
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -11,14 +12,35 @@ from typing import BinaryIO, Final
 from edgetrain.common.phases import track
 from edgetrain.common.text.code_pages import TextEncoding
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.blocks import Row, Rows, split_text
+from edgetrain.inputs.tables.blocks import Block, Row, Rows
 from edgetrain.inputs.tables.file_bytes import open_bytes
 from edgetrain.inputs.tables.line_limits import TooWide
 from edgetrain.inputs.tables.quotes import split_rows
 
-#: A file is read in pieces of about this size. Python is faster than NumPy for fewer lines than `MIN_BLOCK_LINES`.
+#: A file is read in pieces of about this size. `csv` is faster than pyarrow for fewer lines than `MIN_BLOCK_LINES`.
 PIECE_CHARACTERS: Final = 2**22
 MIN_BLOCK_LINES: Final = 256
+#: `csv` reads this many characters in the time that pyarrow's import takes.
+MIN_ARROW_CHARACTERS: Final = 2**20
+
+
+class _Splitter:
+    """Splits text with pyarrow, once a process has had enough of it, in one file or in many."""
+
+    def __init__(self) -> None:
+        self._characters = 0
+
+    def split(self, text: str, separator: str, first_line: int) -> Block | None:
+        """Return whole lines as a block, or None if they are left to `csv`."""
+        self._characters += len(text)
+        if self._characters < MIN_ARROW_CHARACTERS or find_spec("pyarrow") is None:
+            return None
+        from edgetrain.inputs.tables.arrow_text import split_text
+
+        return split_text(text, separator, first_line)
+
+
+split_text: Final = _Splitter().split
 
 
 @dataclass(frozen=True)

@@ -179,10 +179,12 @@ def read_categories(
         is_noted &= np.bincount(codes, minlength=len(cells)) >= min(limits.MIN_GROUP, len(table))
     # One name more than is shown lets `listed` indicate that there are further ones.
     names = [read_cell_text(cells[position]) for position in np.flatnonzero(is_noted)[: SHOWN + 1]]
-    table.note(describe_unknown_categories(column, names), is_noted[codes])
-    if table.unknown_lines is not None:
-        table.unknown_lines.update(table.lines[is_noted[codes]].tolist())
-    return places[codes], places[codes] == GAP
+    if names:
+        table.note(describe_unknown_categories(column, names), is_noted[codes])
+        if table.unknown_lines is not None:
+            table.unknown_lines.update(table.lines[is_noted[codes]].tolist())
+    chosen = places[codes]
+    return chosen, chosen == GAP
 
 
 def describe_unknown_categories(column: str, names: Sequence[str]) -> Note:

@@ -110,6 +110,7 @@ def small_buffers(body: bytes) -> Iterator[None]:
         return
     with (
         patch.object(text_rows, "PIECE_CHARACTERS", max(len(body) // random.choice((2, 3, 9)), 1)),
+        patch.object(text_rows, "MIN_ARROW_CHARACTERS", 0),
         patch.object(text_rows, "MIN_BLOCK_LINES", random.choice((1, text_rows.MIN_BLOCK_LINES))),
         patch.object(spool, "MEMORY_BYTES", random.choice((0, spool.MEMORY_BYTES))),
         patch.object(log_encode, "WHOLE_FILE_BYTES", 0),

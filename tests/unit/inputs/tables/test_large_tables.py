@@ -16,7 +16,7 @@ from edgetrain.common import spool
 from edgetrain.common.text import decoding
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables import iso_times, quotes, text_rows
-from edgetrain.inputs.tables.blocks import split_text
+from edgetrain.inputs.tables.arrow_text import split_text
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.columns import Columns, Date, Number
 from edgetrain.inputs.tables.packed import PackedColumn
@@ -117,6 +117,7 @@ def ask_everything(path, reading):
 def small_pieces(monkeypatch):
     def use(characters, memory=spool.MEMORY_BYTES):
         monkeypatch.setattr(text_rows, "MIN_BLOCK_LINES", 1)
+        monkeypatch.setattr(text_rows, "MIN_ARROW_CHARACTERS", 0)
         monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", characters)
         monkeypatch.setattr(spool, "MEMORY_BYTES", memory)
 
@@ -146,8 +147,8 @@ def test_the_fast_path_equals_the_careful_one(seed, tmp_path, monkeypatch, small
 def test_a_block_has_the_cells_that_csv_finds():
     rng = random.Random(0)
     blocks = 0
-    for _ in range(1500):
-        text = "".join(rng.choices(["a", "é", ",", " ", '"', '"b,"', "\n", "\r"], k=rng.randint(1, 9)))
+    for _ in range(3000):
+        text = "".join(rng.choices(["a", "é", ",", " ", '"', '"b,"', "\n", "\r", "\ufeff"], k=rng.randint(1, 9)))
         separator = rng.choice(", ")
         if (block := split_text(text, separator, 1)) is not None:
             reader = quotes.split_cells(text.splitlines(keepends=True), separator)
@@ -160,6 +161,7 @@ def test_a_block_has_the_cells_that_csv_finds():
 def test_plain_numbers_never_become_strings(separator, mark, tmp_path, monkeypatch):
     lines = (f'"r{at}"{separator}{at}{mark}25{separator}{at if at % 9 else "NA"}\r\n' for at in range(400))
     (path := tmp_path / "table.csv").write_text(separator.join("abc") + "\r\n" + "".join(lines))
+    monkeypatch.setattr(text_rows, "MIN_ARROW_CHARACTERS", 0)
     monkeypatch.setattr("edgetrain.inputs.tables.cells._index_pieces", None)
     monkeypatch.setattr("edgetrain.inputs.tables.reading.select_rows", None)
     x = Columns(Number("b"), Number("c", mean=-1)).encode(read_table(path, Reading()))
