@@ -54,6 +54,13 @@ def _make_factors(width: int) -> Keys:
     return np.asarray(np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1))
 
 
+def is_among(keys: Keys, rising: Keys) -> Mask:
+    """Return which keys are among these sorted ones. `np.isin` would sort all again."""
+    if not len(rising):
+        return np.zeros(len(keys), np.bool_)
+    return np.asarray(rising.take(rising.searchsorted(keys), mode="clip") == keys)
+
+
 def has_many_combinations(x: Array, examples: int) -> bool:
     """Return whether the first rows of a long table already rule out `has_few_combinations`."""
     if len(x) <= 2 * FIRST_ROWS:

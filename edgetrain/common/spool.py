@@ -71,10 +71,10 @@ class Spool:
             self._in_file += array.nbytes
             return SpooledArray(self, self._in_file - array.nbytes, array.shape, array.dtype)
 
-    def read(self, offset: int, size: int) -> bytearray:
+    def read(self, offset: int, size: int) -> Array:
         """Return `size` bytes from this `offset` in the file."""
-        data = bytearray(size)
-        rest = memoryview(data)
+        data = np.empty(size, np.uint8)
+        rest = data.data
         while rest:  # the system reads at most 2 GB at once
             rest = rest[os.preadv(self._open().fileno(), [rest[: 2**30]], offset + size - len(rest)) :]
         return data
@@ -108,7 +108,7 @@ class SpooledArray:
         begin, end, _ = rows.indices(len(self))
         row_bytes = self.dtype.itemsize * math.prod(self.shape[1:])
         data = self.spool.read(self.offset + begin * row_bytes, (end - begin) * row_bytes)
-        return np.frombuffer(data, self.dtype).reshape(end - begin, *self.shape[1:])
+        return data.view(self.dtype).reshape(end - begin, *self.shape[1:])
 
 
 class JoinedRows:

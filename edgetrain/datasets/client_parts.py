@@ -67,7 +67,7 @@ def make_parts(
             yield ClientPart(
                 client,
                 held_out,
-                x[rows],
+                x.compress(rows, 0) if isinstance(x, np.ndarray) else x[rows],  # the first is faster
                 y[rows],
                 sample_weight=take_rows(weights, rows),
                 persons=take_rows(persons, rows),

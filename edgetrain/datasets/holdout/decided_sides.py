@@ -9,28 +9,26 @@ class DecidedSides:
     """The side of each key, in a few sorted arrays. A dict would need ten times the memory, and a step for each row."""
 
     def __init__(self) -> None:
-        #: Each run has rising keys, and which of them are tested. It is older and much longer than the next.
-        self._runs = list[tuple[Keys, Mask]]()
+        #: Each run is sorted, and much longer than the next. An entry's lowest bit says whether its key is tested, so
+        #: that no second array has to be sorted along.
+        self._runs = list[Keys]()
 
     def add(self, keys: Keys, tested: Mask) -> None:
-        """Record sides. A key's latest side counts."""
-        if not len(keys):
-            return
+        """Record sides. If a key gets both, training counts."""
+        run = keys << 1 | tested
         # Joining only runs of similar lengths sorts each key a few times, however many clients there are.
-        while self._runs and len(self._runs[-1][0]) < 4 * len(keys):
-            older_keys, older_tested = self._runs.pop()
-            keys = np.concatenate([older_keys, keys])
-            tested = np.concatenate([older_tested, tested])
-        order = np.argsort(keys, kind="stable")
-        self._runs.append((keys[order], tested[order]))
+        while self._runs and len(self._runs[-1]) < 2 * len(run):
+            run = np.concatenate([self._runs.pop(), run])
+        if len(run):
+            self._runs.append(np.sort(run))
 
     def find(self, keys: Keys) -> tuple[Mask, Mask]:
         """Return which of these keys have a side, and which are tested. This is fastest for rising keys."""
-        is_decided = np.zeros(len(keys), np.bool_)
-        tested = np.zeros(len(keys), np.bool_)
-        for run_keys, run_tested in self._runs:
-            places = np.searchsorted(run_keys, keys, "right") - 1
-            is_found = run_keys[places] == keys
-            is_decided |= is_found
-            tested[is_found] = run_tested[places[is_found]]
-        return is_decided, tested
+        is_tested = np.zeros(len(keys), np.bool_)
+        is_trained = np.zeros(len(keys), np.bool_)
+        wanted = keys << 1
+        for run in self._runs:
+            found = run.take(np.searchsorted(run, wanted), mode="clip")
+            is_trained |= found == wanted
+            is_tested |= found == wanted + 1
+        return is_tested | is_trained, is_tested & ~is_trained

@@ -17,6 +17,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Rows
+from edgetrain.common.equal_rows import is_among
 from edgetrain.contracts.datasets import are_enough
 from edgetrain.tasks.example_identity import MIN_COMMON_COUNT, Keys, Mask, has_few_combinations, hash_rows
 
@@ -64,9 +65,9 @@ def measure_chance(training: Keys) -> float:
 
     `training` is the result of `hash_examples` for all training examples.
     """
-    _, places, counts = np.unique(training[:, 0], return_inverse=True, return_counts=True)
+    inputs, counts = np.unique(training[:, 0], return_counts=True)
     is_repeated = (counts > 1) & (counts < MIN_COMMON_COUNT)
-    repeated = training[is_repeated[places], 1]
+    repeated = training[is_among(training[:, 0], inputs[is_repeated]), 1]
     disagreements = len(np.unique(repeated)) - is_repeated.sum()
     return len(repeated) / len(training) if disagreements > MIN_DISAGREEING * is_repeated.sum() else 0.0
 
@@ -91,9 +92,7 @@ def find_shared_rows(training: Keys, chance: float, test_x: Array, test_y: Array
     inputs, counts = np.unique(training[:, 0], return_counts=True)
     # An input that very many rows have is a common value, and not a copy.
     rare = inputs[counts < MIN_COMMON_COUNT]
-    # `rare` is sorted and has no duplicates, so the two positions of a key differ if it is in `rare`. `np.isin` would
-    # sort the keys again.
-    shared: Mask = rare.searchsorted(tested[:, 0], "right") > rare.searchsorted(tested[:, 0])
+    shared = is_among(tested[:, 0], rare)
     if not are_by_chance(shared, chance):
         return shared, False
     shared[shared] = np.isin(tested[shared, 1], training[:, 1])

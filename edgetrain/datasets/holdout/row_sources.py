@@ -81,7 +81,7 @@ class ClientRows:
         """Return some of the rows, or all in another order."""
         x, y, weights = self.examples
         beside: dict[str, Any] = {name: take_rows(getattr(self, name), rows) for name in BESIDE_ROWS}
-        return replace(self, examples=(x[rows], y[rows], take_rows(weights, rows)), order=None, **beside)
+        return replace(self, examples=(x.take(rows, 0), y[rows], take_rows(weights, rows)), order=None, **beside)
 
     def split(self, task: Task, hold_out: HoldOut, sides: Sides) -> Iterator[ClientPart]:
         """Yield the training and the test part."""

@@ -16,6 +16,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.equal_rows import is_among
 from edgetrain.datasets.holdout.decided_sides import DecidedSides
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
 from edgetrain.datasets.holdout.source_sides import SourceSides
@@ -184,7 +185,7 @@ class Sides:
             tested &= ~np.isin(keys, keys[earlier < TEST])
         # A copy of a previous client's example follows that one, unless it was for training or validation before.
         rising = np.sort(keys)
-        copies = np.flatnonzero(np.isin(keys, rising[self._decided.find(rising)[0]]) & (earlier >= TEST))
+        copies = np.flatnonzero(is_among(keys, rising[self._decided.find(rising)[0]]) & (earlier >= TEST))
         tested[copies] = self._decided.find(keys[copies])[1]
         is_free[copies] = False
         distinct_keys = 1 + np.count_nonzero(np.diff(rising))
@@ -214,7 +215,7 @@ class Sides:
         """
         keys = np.sort(np.concatenate([np.empty(0, np.uint64), *self._keys]))
         if recurring is not None:
-            keys = keys[~np.isin(keys, recurring)]
+            keys = keys[~is_among(keys, np.sort(recurring))]
         copies = np.count_nonzero(keys[1:] == keys[:-1])
         if copies:
             return [f"Copies of other examples, each kept with its original in training or test: {copies:,}"]

@@ -13,6 +13,7 @@ categories. `MIN_VALUES` is the fewest values that say anything about a client.
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, pairwise
+from math import prod
 from typing import Final
 
 import numpy as np
@@ -154,7 +155,11 @@ class Differences:
             client_parts = [*group]
             is_compared = self._are_owners and self._columns is not None and number < MAX_COMPARED
             # `x` may be read on demand, and `[:]` loads it.
-            x = np.concatenate([part.x[:] for part in client_parts]) if is_compared else None
+            x = (
+                [part.x[:].reshape(len(part.y), prod(part.x.shape[1:])) for part in client_parts]
+                if is_compared
+                else None
+            )
             self._add(client, x, np.concatenate([part.y for part in client_parts]))
             self._bounds.add(client_parts)
             yield from client_parts
@@ -166,8 +171,8 @@ class Differences:
             if self._numbers[column.name].clients < MAX_COMPARED:
                 self._numbers[column.name].add(client, values)
 
-    def _add(self, client: str, x: Array | None, y: Array) -> None:
-        """Count a client's classes, and with `x` keep what is needed to compare it."""
+    def _add(self, client: str, x: Sequence[Array] | None, y: Array) -> None:
+        """Count a client's classes, and with the inputs `x` of its parts keep what is needed to compare it."""
         if self._task.kind == "classification" and y.ndim == 1:
             numbers, sizes = np.unique(y, return_counts=True)
             counts = {self._task.labels[int(number)]: int(size) for number, size in zip(numbers, sizes, strict=True)}
@@ -180,20 +185,19 @@ class Differences:
             # `y` is reshaped to [examples, numbers], and each learned column is compared like an input.
             for name, values in zip(self._learned, y.reshape(len(y), -1).T, strict=False):
                 self._numbers[name].add(client, values)
-        rows = x.reshape(len(x), -1)
         for column, place in self._places:
-            inputs = rows[:, place]
             if isinstance(column, Category):
-                totals = inputs.sum(0)
+                totals = np.sum([np.ones(len(rows), np.float32) @ rows[:, place] for rows in x], 0)
                 words = {str(column.values[at]): int(totals[at]) for at in np.flatnonzero(totals).tolist()}
                 self._add_words(column.name, client, words)
             else:
                 # Gaps have become the mean, so cells that equal it are left out.
-                values = inputs[:, 0] if column.mean is None else inputs[inputs != np.float32(column.mean)]
+                inputs = np.concatenate([rows[:, place.start] for rows in x])
+                values = inputs if column.mean is None else inputs[inputs != np.float32(column.mean)]
                 self._numbers[column.name].add(client, values)
                 # In a column of codes without gaps, a cell that equals the mean is a real value, and has to be counted.
                 is_code = not column.gaps and column.mean in range(MAX_CODE + 1)
-                self._add_codes(column.name, client, inputs[:, 0] if is_code else values)
+                self._add_codes(column.name, client, inputs if is_code else values)
 
     def sentences(self) -> list[str]:
         """Return what the user should check before training."""

@@ -28,7 +28,7 @@ from edgetrain.datasets.named_inputs import choose_columns
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import expected_number, first_outside
-from edgetrain.inputs.tables.cells import clip_to_float32
+from edgetrain.inputs.tables.cells import clip_to_float32, is_within
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
@@ -247,6 +247,8 @@ def _note_rounding(table: Table, places: list[int]) -> None:
     for place in places:
         values = table.numbers(place).values
         # float32 holds all whole numbers up to `EXACT`, so only larger ones can change.
+        if is_within(values, EXACT):
+            continue
         large = clip_to_float32(values[np.abs(values) > EXACT])
         if (large % 1 == 0).all() and (large.astype(np.float32) != large).any():
             note = f"Whole numbers of {table.describe_column(place)} above {EXACT:,} are rounded to float32"

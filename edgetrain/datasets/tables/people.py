@@ -102,9 +102,11 @@ class WordPeople:
         texts, codes = index_words(table, place)
         owners = [self._persons[plain(text)] for text in texts]
         is_open = np.array([len(one) < self._min_group for one in owners])
-        rows = np.flatnonzero(counted)
-        for block in np.split(rows, range(BLOCK_ROWS, len(rows), BLOCK_ROWS)):
-            needed = block[is_open[codes[block]]]
+        for begin in range(0, len(codes), BLOCK_ROWS):
+            if not is_open.any():
+                break
+            block = slice(begin, begin + BLOCK_ROWS)
+            needed = begin + np.flatnonzero(is_open[codes[block]] & counted[block])
             for code, person in set(zip(codes[needed].tolist(), persons[needed].tolist(), strict=True)):
                 if is_open[code]:
                     owners[code].add(person)

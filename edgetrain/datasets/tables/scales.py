@@ -6,6 +6,7 @@ numbers that may turn out to be outliers, and sums up all others.
 """
 
 from dataclasses import replace
+from itertools import pairwise, starmap
 from typing import Final, Literal
 
 import numpy as np
@@ -15,7 +16,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.federated.small_groups import SCALE_REACH, count_outer, find_fences
 from edgetrain.inputs.tables.cells import clip_to_float32
 from edgetrain.inputs.tables.persons import Persons
-from edgetrain.inputs.tables.survey import Spread
+from edgetrain.inputs.tables.survey import NUMBERS_AT_ONCE, Spread
 
 #: About this many of one person's rows in a table count at most.
 MAX_PERSON_ROWS: Final = 200
@@ -38,9 +39,13 @@ class GroupSpread:
 
     def add(self, values: Array, persons: Persons) -> None:
         """Add numbers, except NaN, each with the key of its person."""
-        rows = np.flatnonzero(~np.isnan(values))
-        rows = rows[_thin_out(persons[rows])]
-        for part in (rows[:FIRST_ROWS], rows[FIRST_ROWS:]):
+        if (gaps := np.isnan(values)).any():
+            values = values[~gaps]
+            persons = persons[~gaps]
+        counted = _thin_out(persons)
+        values = values[counted]
+        persons = persons[counted]
+        for part in starmap(slice, pairwise([0, *range(FIRST_ROWS, len(values), NUMBERS_AT_ONCE), None])):
             if len(self._people) < MANY_PEOPLE:
                 self._people.update(np.unique(persons[part])[:MANY_PEOPLE].tolist())
             self._keep_ends(clip_to_float32(values[part]), persons[part])
@@ -71,9 +76,10 @@ class GroupSpread:
     def _keep_ends(self, values: Array, persons: Persons) -> None:
         """Add rows, and move those to the middle that can no longer become outliers."""
         is_inner = (self._inner[0] <= values) & (values <= self._inner[1])
-        self._middle.add(values[is_inner])
         if is_inner.all():
+            self._middle.add(values)
             return
+        self._middle.add(values[is_inner])
         values = np.concatenate([self._values, values[~is_inner]])
         persons = np.concatenate([self._persons, persons[~is_inner]])
         lowest, highest = _rank_ends(values, persons)

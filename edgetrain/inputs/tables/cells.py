@@ -15,6 +15,7 @@ import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import datetime
+from functools import cached_property
 from itertools import count
 from typing import Final
 
@@ -60,7 +61,7 @@ class Numbers:
     #: The cell that the doubt is about.
     doubted: str | None = None
 
-    @property
+    @cached_property
     def words(self) -> npt.NDArray[np.bool_]:
         """Return which cells are neither numbers nor gaps."""
         return np.isnan(self.values) & ~self.gaps
@@ -110,7 +111,24 @@ def clip_to_float32(values: Array) -> Array:
 
     Examples refuse larger ones, but an unused column may have them.
     """
-    return np.asarray(np.clip(values, -MAX_NUMBER, MAX_NUMBER))
+    return values if is_within(values, MAX_NUMBER) else np.asarray(np.clip(values, -MAX_NUMBER, MAX_NUMBER))
+
+
+def is_within(values: Array, bound: float) -> bool:
+    """Return whether no number is further from 0 than the bound. Unlike a comparison, this makes no further array."""
+    # `fmin` and `fmax` ignore NaN.
+    return not values.size or not (np.fmin.reduce(values, None) < -bound or np.fmax.reduce(values, None) > bound)
+
+
+def drop_gaps(values: Array) -> Array:
+    """Return numbers without NaN, and copy them only if they have any."""
+    gaps = np.isnan(values)
+    return values[~gaps] if gaps.any() else values
+
+
+def list_codes(codes: Array) -> list[int]:
+    """Return the different positions of a result of `distinct`, in rising order."""
+    return [*np.flatnonzero(np.bincount(codes)).tolist()]
 
 
 def find_too_large(values: Array) -> Array:
@@ -119,6 +137,8 @@ def find_too_large(values: Array) -> Array:
     They are converted, and not compared with `MAX_NUMBER`: the usual spelling of that number, `3.4028235e38`, is
     slightly larger than it, but still rounds to it.
     """
+    if is_within(values, MAX_NUMBER):
+        return np.zeros(values.shape, np.bool_)
     with np.errstate(over="ignore"):
         return np.asarray(np.isinf(values.astype(np.float32)))
 
@@ -146,15 +166,18 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
         # Cells of up to eight bytes are compared as integers, which is faster.
         keys = part.astype("S8").view(np.uint64) if part.dtype.kind == "S" and part.itemsize <= 8 else part
         is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
-        # Only the first cell of each run of equal ones is compared. `np.unique` sorts these, so `order` restores the
-        # order of their first occurrence, and `in_column` maps each to its position in the whole column.
-        firsts, part_codes = _index_keys(keys[is_new])
+        # Then only the first cell of each run of equal ones is compared.
+        starts = np.flatnonzero(is_new) if 2 * np.count_nonzero(is_new) < len(keys) else None
+        firsts, part_codes = _index_keys(keys if starts is None else keys[starts])
+        if starts is not None:
+            firsts = starts[firsts]
+        # `order` restores the order of the first occurrences, and `in_column` maps each to its position in the column.
         order = np.argsort(firsts)
         in_column = np.empty(len(order), np.intp)
-        different = decode_cells(part[np.flatnonzero(is_new)[firsts[order]]]).tolist()
+        different = decode_cells(part[firsts[order]]).tolist()
         in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
-        # `is_new.cumsum() - 1` is the run of each row.
-        codes[begin : begin + len(part)] = in_column[part_codes][is_new.cumsum() - 1]
+        found = in_column[part_codes]
+        codes[begin : begin + len(part)] = found if starts is None else found.repeat(np.diff(starts, append=len(part)))
         begin += len(part)
     if len(places) < MAX_INDEXED:
         cells.indexed = [*places], codes.astype(np.min_scalar_type(len(places)))
@@ -251,10 +274,11 @@ def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers
         read_cell_text(different[position]).lower() in NO_NUMBER for position in words
     ):
         gaps[words] = True
+    is_gap_by_row = gaps[codes] if gaps.any() else np.zeros(len(codes), np.bool_)
     if len(non_numbers) == len(values):
         # The column has no number. The broadcast takes no memory for its rows.
-        return Numbers(np.broadcast_to(np.nan, len(codes)), gaps[codes])
-    return Numbers(np.where(gaps, np.nan, values)[codes], gaps[codes])
+        return Numbers(np.broadcast_to(np.nan, len(codes)), is_gap_by_row)
+    return Numbers(np.where(gaps, np.nan, values)[codes], is_gap_by_row)
 
 
 def number_with_mark(cell: Cell, mark: Mark) -> float | None:

@@ -100,7 +100,8 @@ class Number:
                 f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: "
                 "a new task name generates one, whose `columns` you can copy (docs/tables.md#what-becomes-of-a-column)"
             )
-        return np.where(numbers.gaps, self.mean or 0.0, numbers.values)[:, None], numbers.gaps
+        values = np.where(numbers.gaps, self.mean or 0.0, numbers.values) if numbers.gaps.any() else numbers.values
+        return values[:, None], numbers.gaps
 
 
 @dataclass(frozen=True)
@@ -434,7 +435,7 @@ class Columns:
 
 
 def _fill(x: Array, begin: int, parts: Sequence[Array]) -> int:
-    """Write inputs side by side into the examples `x`, from the position `begin`, and return the position after them."""
+    """Write inputs side by side into the examples `x`, from the position `begin`, and return where they end."""
     end = begin + sum(part.shape[1] for part in parts)
     # Few rows at a time stay in the processor's cache. Whole columns would each pass through all of `x`.
     for first in range(0, len(x), FILLED_ROWS) if parts else ():

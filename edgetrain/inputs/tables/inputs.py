@@ -18,7 +18,7 @@ import numpy as np
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import clip_to_float32, distinct, read_cell_text
+from edgetrain.inputs.tables.cells import FIRST_ROWS, clip_to_float32, distinct, drop_gaps, read_cell_text
 from edgetrain.inputs.tables.clocks import are_compact_dates, are_unix_times, is_clock
 from edgetrain.inputs.tables.table import Table
 
@@ -47,34 +47,37 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     """
     values = table.numbers(place).values
     name = table.names[place]
-    values = clip_to_float32(values[~np.isnan(values)])
+    values = clip_to_float32(drop_gaps(values))
     # So few values show nothing, and only a missing name speaks against the column.
     if len(values) < COUNTED:
         return None if is_strict or name else "it has no name"
     # Ids and counters are whole. A column with fractions is a measurement, unless it has times such as `08.30`.
-    if (values != np.floor(values)).any():
+    if any((part != np.floor(part)).any() for part in (values[:FIRST_ROWS], values)):
         padded = _find_clock_cell(table, place)
         return f"it has times or days, such as {padded!r}" if padded else None
-    steps = np.diff(values)
-    count = len(np.unique(values))
-    if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):
+    if (
+        values[-1] - values[0] == len(values) - 1
+        and (np.diff(values) == 1).all()
+        and (values[0] in (0, 1) or not is_strict)
+    ):
         return "it counts the rows"
     # pandas writes its index without a name. With many unnamed columns, a missing name means nothing.
     max_unnamed = 1 if is_strict else 2
     is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= max_unnamed
     # The name of an index is certain if all values differ. Unless `is_strict`, it also suffices that the column has the
     # name of another id, or is one of few without a name.
-    if (is_index and count == len(values)) or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
+    is_certain = is_index and len(np.unique(values)) == len(values)
+    if is_certain or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
         return "it is an index or an id"
     if not is_strict and SAVED_INDEX.fullmatch(plain(name)):
         return "it is an index or an id"
     # The remaining tests are for dates such as 20241231, Unix times and long ids, all of which exceed `EXACT`.
-    if not (np.abs(values) > EXACT).all():
+    if abs(values[0]) <= EXACT or not (np.abs(values) > EXACT).all():
         return None
     are_days = are_compact_dates(values)
-    are_times = not is_strict and (steps >= 0).all() and are_unix_times(values)
+    are_times = not is_strict and (np.diff(values) >= 0).all() and are_unix_times(values)
     # Numbers that float32 mostly rounds together differ only in their last digits, as ids do.
-    is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= count
+    is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= len(np.unique(values))
     if not (are_days or are_times or is_too_long):
         return None
     # The message quotes the first cell that has a number.

@@ -33,8 +33,10 @@ from edgetrain.inputs.tables.cells import (
     TOO_LARGE_NUMBER,
     clip_to_float32,
     distinct,
+    drop_gaps,
     find_too_large,
     is_number,
+    list_codes,
     read_cell_text,
     spell_number,
 )
@@ -80,6 +82,8 @@ MIN_RECORDING: Final = DAY / 4
 ROUNDING: Final = 1e-20
 #: A mean and a standard deviation keep this many digits after the deviation's first digit.
 DIGITS: Final = 3
+#: This many numbers stay in the processor's cache between the steps of a calculation.
+NUMBERS_AT_ONCE: Final = 2**16
 #: The fewest buckets to which `choose_buckets` goes down.
 MIN_BUCKETS: Final = 256
 IS_TEXT: Final = Note("it looks like free text", "free_text")
@@ -181,7 +185,10 @@ class Spread:
 
     def add(self, numbers: Array) -> None:
         """Add a client's numbers, except NaN."""
-        if len(numbers := numbers[~np.isnan(numbers)]):
+        if len(numbers) > NUMBERS_AT_ONCE:
+            for begin in range(0, len(numbers), NUMBERS_AT_ONCE):
+                self.add(numbers[begin : begin + NUMBERS_AT_ONCE])
+        elif len(numbers := drop_gaps(numbers)):
             numbers = clip_to_float32(numbers)
             mean = float(numbers.mean())
             total = self.count + len(numbers)
@@ -269,8 +276,9 @@ class ColumnSurvey:
         numbers = table.numbers(place)
         words = numbers.words
         self.is_categorical = self.is_categorical or place in table.categorical
-        self.values = self.values + int((~numbers.gaps).sum())
-        self.gaps = self.gaps + int(numbers.gaps.sum())
+        gaps = np.count_nonzero(numbers.gaps)
+        self.values = self.values + len(table) - int(gaps)
+        self.gaps = self.gaps + int(gaps)
         if self.is_text:
             return
         self.numbers.add(numbers.values)
@@ -279,7 +287,10 @@ class ColumnSurvey:
         # Both branches find the table's different `texts`. One more than `REMEMBERED` is enough to show that there are
         # too many.
         if not words.any():
-            texts = [*map(spell_number, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
+            different = np.unique(drop_gaps(numbers.values[:FIRST_ROWS]))
+            if len(table) > FIRST_ROWS and len(different) <= REMEMBERED:
+                different = np.unique(drop_gaps(numbers.values))
+            texts = [*map(spell_number, different[: REMEMBERED + 1].tolist())]
             if len(texts) <= MAX_CATEGORIES:
                 texts = self._with_twins(table, place, texts)
             self.marks.add(table, place)
@@ -292,10 +303,10 @@ class ColumnSurvey:
             if len(table) <= FIRST_ROWS or not _has_too_many_words(head.columns[place][words[:FIRST_ROWS]]):
                 head = table  # otherwise further texts would not be remembered anyway
             different_texts, codes = index_words(head, place)
-            texts = [different_texts[code] for code in np.unique(codes[~numbers.gaps[: len(head)]])]
+            texts = [different_texts[code] for code in list_codes(codes[~numbers.gaps[: len(head)]])]
             self.word = self.word or table.cell(int(words.argmax()), place)
             self._add_words(
-                table, place, [different_texts[code] for code in np.unique(codes[words[: len(head)]])], clients
+                table, place, [different_texts[code] for code in list_codes(codes[words[: len(head)]])], clients
             )
         self.different += len(texts)
         for text in texts:
@@ -378,7 +389,7 @@ class ColumnSurvey:
         `numbers` has one spelling of each different number. It is the result unless twins add further spellings.
         """
         different_texts, codes = index_words(table, place)
-        texts = [*dict.fromkeys(different_texts[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
+        texts = [*dict.fromkeys(different_texts[code] for code in list_codes(codes[~table.numbers(place).gaps]))]
         self.twins += [text for text in texts if text not in numbers]
         return texts if len(texts) > len(numbers) else numbers
 

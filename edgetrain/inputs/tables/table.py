@@ -36,6 +36,7 @@ from edgetrain.inputs.tables.cells import (
     find_proven_marks,
     get_content,
     is_number,
+    list_codes,
     parse_numbers,
     plain_numbers,
     quote_cell,
@@ -212,7 +213,7 @@ class Table:
         if not numbers.words.any():
             return None
         texts, codes = index_words(self, place)
-        answers = answers_among(texts[code] for code in np.unique(codes[~numbers.gaps]))
+        answers = answers_among(texts[code] for code in list_codes(codes[~numbers.gaps]))
         values = np.array([answers.get(plain(text), np.nan) for text in texts], np.float64)[codes]
         flags = Numbers(np.where(numbers.gaps, np.nan, values), numbers.gaps)
         return None if flags.words.any() else flags

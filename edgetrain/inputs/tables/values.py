@@ -34,6 +34,7 @@ from edgetrain.inputs.tables.cells import (
     distinct,
     gap_numbers,
     is_gap,
+    list_codes,
     plain_numbers,
     proofs,
     read_cell_text,
@@ -214,7 +215,7 @@ def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[s
     if not answers_among(values):
         return {}
     texts, codes = index_words(table, place)
-    same = same_answers(values, [texts[code] for code in np.unique(codes[~table.numbers(place).gaps])])
+    same = same_answers(values, [texts[code] for code in list_codes(codes[~table.numbers(place).gaps])])
     return {plain(text): at for text, at in same.items()}
 
 
