@@ -47,6 +47,24 @@ def train_on_logs(folder: str) -> None:
     print(RandomForestClassifier(random_state=0).fit(x[~is_test], y[~is_test]).score(x[is_test], y[is_test]))
 
 
+def read_export(path: str) -> pd.DataFrame:
+    """Read a folder of partitions, or compressed text."""
+    return pd.read_parquet(path) if Path(path).is_dir() else pd.read_csv(path)
+
+
+def prepare_export(path: str) -> None:
+    """Encode the trips of benchmarks.speed.warehouses, and divide them by their city, and into training and test."""
+    table = read_export(path)
+    cities = table.pop("city")
+    y = (table.pop("tipped") == "yes").to_numpy()
+    days = table.pop("day").astype("category")
+    table["weekday"] = pd.Categorical(pd.to_datetime(days.cat.categories).dayofweek.to_numpy()[days.cat.codes])
+    x = pd.get_dummies(table).to_numpy(np.float32)
+    is_test = np.random.default_rng(0).random(len(y)) < 0.1
+    parts = [(x[rows], y[rows]) for rows in cities.groupby([cities, is_test]).indices.values()]
+    print(len(parts))
+
+
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["table", file, client, label]:
@@ -55,5 +73,9 @@ if __name__ == "__main__":
             predict(file)
         case ["logs", folder]:
             train_on_logs(folder)
+        case ["read", path]:
+            print(len(read_export(path)))
+        case ["prepare", path]:
+            prepare_export(path)
         case _:
             raise SystemExit("run `python -m benchmarks.speed.commands`")

@@ -14,7 +14,7 @@ import pyarrow.compute as pc
 from pyarrow.csv import ConvertOptions, ParseOptions, ReadOptions, read_csv
 
 from edgetrain.common.array_types import Array
-from edgetrain.inputs.tables.blocks import SPACE, Block, can_pad, view_bytes
+from edgetrain.inputs.tables.blocks import SPACE, Block, Repeated, can_pad, view_bytes
 from edgetrain.inputs.tables.quotes import split_cells
 
 #: The spaces that `csv` skips if spaces separate the cells: at the beginning of a line, and all but one of several.
@@ -22,6 +22,9 @@ SURPLUS_SPACES: Final = re.compile(rb"(?m)^ +| +(?= )")
 #: Text with a quote that is not one of a pair around a cell without spaces.
 QUOTED_SPACE: Final = re.compile(rb'\A(?:[^"]++|"[^" ]*+")*+"')
 FIRST_LINE: Final = re.compile(r"[^\n]+")
+#: A column is stored as `Repeated` if its cells occur this often on average, also among its first ones.
+MIN_REPEATS: Final = 16
+FIRST_CELLS: Final = 4096
 
 
 def split_text(text: str, separator: str, first_line: int) -> Block | None:
@@ -62,36 +65,59 @@ def split_text(text: str, separator: str, first_line: int) -> Block | None:
     except pa.ArrowInvalid:
         return None
     # A quote that goes on joins lines, or puts the last line's end into its cell.
-    if len(table) != len(lines) or table.columns[-1][-1].as_py().endswith("\n"):
+    if len(table.columns[0].chunk(0)) != len(lines) or table.columns[-1][-1].as_py().endswith("\n"):
         return None
-    columns = [_convert_cells(column.combine_chunks(), has_quotes=has_quotes) for column in table.columns]
-    regular = [column for column in columns if column is not None]
-    return Block(lines, regular) if len(regular) == len(columns) else None
+    columns = list[Array | Repeated]()
+    values = dict[int, Array]()
+    for place, column in enumerate(table.columns):
+        cells = convert_texts(column.chunk(0))
+        different = cells.different if isinstance(cells, Repeated) else cells
+        # `csv` refuses a long cell, and so has to report it.
+        longest = different.itemsize if different.dtype.kind == "S" else np.strings.str_len(different).max()
+        if longest >= csv.field_size_limit():
+            return None
+        if _is_indented(different):
+            # `csv` skips the spaces before a cell or its quote, but not those within the quotes.
+            if has_quotes:
+                return None
+            cells = convert_texts(pc.ascii_ltrim(column.chunk(0), " "))
+        elif different is cells and (parsed := _parse_floats(column.chunk(0))) is not None:
+            values[place] = parsed
+        columns.append(cells)
+    return Block(lines, columns, values)
 
 
-def _convert_cells(cells: Any, *, has_quotes: bool) -> Array | None:
-    """Return a column as a block has it, or None if `csv` may read its cells differently."""
-    lengths = pc.binary_length(cells)
-    longest = pc.max(lengths).as_py()
-    # `csv` refuses such a cell, and so has to report it.
-    if longest >= csv.field_size_limit():
+def _is_indented(cells: Array) -> bool:
+    if cells.dtype.kind == "S":
+        return bool((view_bytes(cells)[:, 0] == SPACE).any())
+    return bool(np.strings.startswith(cells, " ").any())
+
+
+def convert_texts(cells: Any) -> Array | Repeated:
+    """Return pyarrow's strings, which have no nulls and no NUL, as the column of a block."""
+    if MIN_REPEATS * len(cells[:FIRST_CELLS].unique()) > min(len(cells), FIRST_CELLS):
+        return _pad(cells)
+    coded = cells.dictionary_encode()
+    # A sorted column may repeat only at its beginning.
+    if MIN_REPEATS * len(coded.dictionary) > len(cells):
+        return _pad(cells)
+    codes = np.frombuffer(coded.indices.buffers()[1], np.int32, len(cells))
+    return Repeated(_pad(coded.dictionary), codes.astype(np.min_scalar_type(len(coded.dictionary))))
+
+
+def _pad(cells: Any) -> Array:
+    """Return strings as padded bytes, unless that would waste memory."""
+    width = max(pc.max(pc.binary_length(cells)).as_py(), 1)
+    if not can_pad(width, cells.nbytes / len(cells)):
+        return np.array(cells.to_pylist(), "T")
+    return np.frombuffer(pc.ascii_rpad(cells, width, "\0").buffers()[2], f"S{width}", len(cells)).copy()
+
+
+def _parse_floats(cells: Any) -> Array | None:
+    """Return the values of strings that are all finite numbers with a decimal point or none; otherwise None."""
+    try:
+        cells[:1].cast(pa.float64())  # a failure takes as long as all cells do
+        values = np.frombuffer(cells.cast(pa.float64()).buffers()[1], np.float64, len(cells)).copy()
+    except pa.ArrowInvalid:
         return None
-    if can_pad(longest, cells.nbytes / len(cells)):
-        width = max(longest, 1)
-        converted = np.frombuffer(pc.ascii_rpad(cells, width, "\0").buffers()[2], f"S{width}", len(cells)).copy()
-        is_indented = (view_bytes(converted)[:, 0] == SPACE).any()
-    else:
-        converted = np.array(cells.to_pylist(), "T")
-        is_indented = np.strings.startswith(converted, " ").any()
-    if not is_indented:
-        return converted
-    # `csv` skips the spaces before a cell or its quote, but not those within the quotes.
-    return None if has_quotes else _convert_cells(pc.ascii_ltrim(cells, " "), has_quotes=False)
-
-
-def parse_floats(cells: Array) -> Array:
-    """Return byte strings as float64, five times as fast as `astype`. Raises `ValueError` if one is no number."""
-    offsets = np.arange(0, cells.nbytes + 1, cells.itemsize, np.int64)
-    padded = pa.LargeStringArray.from_buffers(len(cells), pa.py_buffer(offsets), pa.py_buffer(view_bytes(cells)))
-    values = pc.ascii_rtrim(padded, "\0 ").cast(pa.float64())
-    return np.frombuffer(values.buffers()[1], np.float64, len(cells)).copy()
+    return values if np.isfinite(values).all() else None

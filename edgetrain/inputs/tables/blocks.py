@@ -3,13 +3,14 @@
 NumPy's type "S" holds byte strings that are padded with zeros, and "T" holds text of any length.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Final
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.spool import SpooledArray
 from edgetrain.common.text.numbers import Cell
 
 #: A row's number in its file, and its cells.
@@ -21,6 +22,25 @@ MAX_PADDING: Final = 8
 
 
 @dataclass(frozen=True)
+class Repeated:
+    """A column with few `different` cells, and each row's position among them. Its rows are read as arrays."""
+
+    different: Array
+    codes: Array | SpooledArray
+
+    def __len__(self) -> int:
+        return len(self.codes)
+
+    def __getitem__(self, rows: slice | Array) -> Array:
+        return np.asarray(self.different.take(self.codes[rows]))
+
+    @property
+    def dtype(self) -> np.dtype[Any]:
+        """The type of the cells."""
+        return self.different.dtype
+
+
+@dataclass(frozen=True)
 class Block:
     """Rows of equal width, by column. `lines` has each row's number in its file.
 
@@ -28,7 +48,9 @@ class Block:
     """
 
     lines: Array
-    columns: Sequence[Array]
+    columns: Sequence[Array | Repeated]
+    #: The numbers of some columns of text by their positions, if the reader has parsed them already.
+    values: Mapping[int, Array] = field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(self.lines)
@@ -38,7 +60,7 @@ class Block:
 
     def list_rows(self) -> list[Row]:
         """Return the rows as Python's objects."""
-        cells = zip(*(decode_cells(column).tolist() for column in self.columns), strict=True)
+        cells = zip(*(decode_cells(column[:]).tolist() for column in self.columns), strict=True)
         return [*zip(self.lines.tolist(), cells, strict=True)]
 
 

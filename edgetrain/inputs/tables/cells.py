@@ -26,7 +26,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import MAX_SHOWN_LENGTH
 from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.values import BOOLEANS
-from edgetrain.inputs.tables.blocks import decode_cells, view_bytes
+from edgetrain.inputs.tables.blocks import Repeated, decode_cells, view_bytes
 from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
 #: Cells without a value, in the notation of programs and spreadsheets, in lower case.
@@ -160,39 +160,39 @@ def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
     places: dict[Cell, int] = {}
     codes = np.empty(len(cells), np.intp)
     begin = 0
-    for part in cells.read_parts():
+    for part in cells.read_coded_parts():
         if part.dtype == object:
             return distinct(np.array(cells.tolist(), object))
-        # Cells of up to eight bytes are compared as integers, which is faster.
-        keys = part.astype("S8").view(np.uint64) if part.dtype.kind == "S" and part.itemsize <= 8 else part
-        is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
-        # Then only the first cell of each run of equal ones is compared.
-        starts = np.flatnonzero(is_new) if 2 * np.count_nonzero(is_new) < len(keys) else None
-        firsts, part_codes = _index_keys(keys if starts is None else keys[starts])
-        if starts is not None:
-            firsts = starts[firsts]
-        # `order` restores the order of the first occurrences, and `in_column` maps each to its position in the column.
-        order = np.argsort(firsts)
-        in_column = np.empty(len(order), np.intp)
-        different = decode_cells(part[firsts[order]]).tolist()
+        coded = part if isinstance(part, Repeated) else _find_repeats(part)
+        part_codes = coded.codes[:].astype(np.intp, copy=False)
+        # `order` has the part's different cells by their first rows, without those that its rows lack.
+        firsts = np.full(len(coded.different), len(part))
+        np.minimum.at(firsts, part_codes, np.arange(len(part)))
+        order = np.argsort(firsts)[: np.count_nonzero(firsts < len(part))]
+        in_column = np.empty(len(firsts), np.intp)
+        different = decode_cells(coded.different[order]).tolist()
         in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
-        found = in_column[part_codes]
-        codes[begin : begin + len(part)] = found if starts is None else found.repeat(np.diff(starts, append=len(part)))
+        in_column.take(part_codes, out=codes[begin : begin + len(part)], mode="clip")
         begin += len(part)
     if len(places) < MAX_INDEXED:
         cells.indexed = [*places], codes.astype(np.min_scalar_type(len(places)))
     return [*places], codes
 
 
-def _index_keys(keys: Array) -> tuple[Array, Array]:
-    """Return the first row of each different key in their sorted order, and each row's position among them."""
-    # Mostly the first rows have all keys, and looking the others up is faster than sorting them.
+def _find_repeats(cells: Array) -> Repeated:
+    """Return the different cells of an array, and each row's position among them."""
+    # Cells of up to eight bytes are compared as integers, which is faster.
+    keys = cells.astype("S8").view(np.uint64) if cells.dtype.kind == "S" and cells.itemsize <= 8 else cells
+    # Mostly the first rows have all different cells, and looking the others up is faster than sorting them.
     different, firsts = np.unique(keys[:INDEXED_FIRST], return_index=True)
     if 2 * len(different) < INDEXED_FIRST < len(keys):
         codes = np.searchsorted(different, keys).clip(max=len(different) - 1)
         if (different[codes] == keys).all():
-            return firsts, codes
-    return np.unique(keys, return_index=True, return_inverse=True)[1:]
+            return Repeated(cells[firsts], codes)
+    # The labels of logs stay for many rows, so only the first cell of each run is sorted.
+    is_new = np.append(True, keys[1:] != keys[:-1])
+    _, firsts, codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
+    return Repeated(cells[is_new][firsts], codes[is_new.cumsum() - 1])
 
 
 def get_content(cells: Cells) -> str | None:

@@ -18,7 +18,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import SpooledArray, locate_rows
 from edgetrain.common.text.numbers import Cell
-from edgetrain.inputs.tables.blocks import decode_cells
+from edgetrain.inputs.tables.blocks import Repeated, decode_cells
 
 #: What all cells of a piece contain, apart from gaps. "." and "," mean numbers with that decimal mark, and "unmarked"
 #: numbers without one. "codes" means texts that have digits but are not numbers, such as times and ids.
@@ -31,9 +31,9 @@ DECODED_AT_ONCE: Final = 1024
 class Piece:
     """Consecutive `cells`. If their `content` is numbers, `values` has them, with NaN for gaps."""
 
-    cells: Array | SpooledArray
+    cells: Array | SpooledArray | Repeated
     content: Content | None = None
-    values: Array | SpooledArray | None = None
+    values: Array | SpooledArray | Repeated | None = None
 
 
 class PackedColumn:
@@ -109,6 +109,12 @@ class PackedColumn:
     def read_parts(self) -> Iterator[Array]:
         """Yield the cells as they are stored, piece by piece."""
         return (piece.cells[rows] for piece, rows in self._locate())
+
+    def read_coded_parts(self) -> Iterator[Array | Repeated]:
+        """Yield the cells piece by piece, and leave repeated ones coded."""
+        for piece, rows in self._locate():
+            cells = piece.cells
+            yield Repeated(cells.different, cells.codes[rows]) if isinstance(cells, Repeated) else cells[rows]
 
     def read_values(self) -> Array:
         """Return a new array with each cell's number, and NaN for gaps and for all cells of pieces without values."""

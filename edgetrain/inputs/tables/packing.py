@@ -5,7 +5,6 @@ numbers, or all are codes such as ids, so that later readers can skip the work f
 a piece that gets no `content` is parsed later, in the slower, general way.
 """
 
-import sys
 from collections.abc import Iterable
 from typing import Final
 
@@ -13,7 +12,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import Spool
-from edgetrain.inputs.tables.blocks import Block, view_bytes
+from edgetrain.inputs.tables.blocks import Block, Repeated, view_bytes
 from edgetrain.inputs.tables.cells import TEXT, is_gap
 from edgetrain.inputs.tables.packed import Content, PackedColumn, Piece
 
@@ -30,26 +29,40 @@ def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Arr
     pieces: list[list[Piece]] = [[] for _ in range(width)]
     for block in blocks:
         lines += block.lines.astype(np.int64).tobytes()
-        for column_pieces, cells in zip(pieces, block.columns, strict=True):
-            column_pieces.append(_pack_piece(cells, spool))
+        for place, (column_pieces, cells) in enumerate(zip(pieces, block.columns, strict=True)):
+            column_pieces.append(_pack_piece(cells, block.values.get(place), spool))
     numbers = np.frombuffer(lines, np.int64)
     # All columns get the same object, by which `select_like` recognises that they have the same rows.
     rows = range(len(numbers))
     return numbers, [PackedColumn(column_pieces, rows) for column_pieces in pieces]
 
 
-def _pack_piece(cells: Array, spool: Spool) -> Piece:
+def _pack_piece(cells: Array | Repeated, values: Array | None, spool: Spool) -> Piece:
     """Store one column of a block in the spool, with its content and its values if those are recognised."""
+    if isinstance(cells, Repeated):
+        content, values = _recognise(cells.different)
+        codes = spool.put(cells.codes[:])
+        return Piece(Repeated(cells.different, codes), content, None if values is None else Repeated(values, codes))
+    if values is None:
+        content, values = _recognise(cells)
+    else:
+        content = "." if b"." in cells.tobytes() else "unmarked"
     stored = spool.put(cells)
+    if values is None:
+        return Piece(stored, content)
+    return Piece(stored, content, stored if values is cells else spool.put(values))
+
+
+def _recognise(cells: Array) -> tuple[Content | None, Array | None]:
+    """Return what all cells contain, and their values if these are numbers."""
     if cells.dtype.kind == "f" and not np.isinf(cells).any():
         # Floats, as from Parquet, are their own values.
-        return Piece(stored, "unmarked", stored)
+        return "unmarked", cells
     if cells.dtype.kind != "S":
-        return Piece(stored)
+        return None, None
     if _parse_with_gaps(cells[:FIRST_CELLS]) and (numbers := _parse_with_gaps(cells)):
-        content, values = numbers
-        return Piece(stored, content, spool.put(values))
-    return Piece(stored, "codes" if _are_codes(cells[:FIRST_CELLS]) and _are_codes(cells) else None)
+        return numbers
+    return "codes" if _are_codes(cells[:FIRST_CELLS]) and _are_codes(cells) else None, None
 
 
 def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
@@ -81,7 +94,7 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     if has_comma:
         cells = np.frombuffer(characters.replace(b",", b"."), cells.dtype)
     try:
-        values = _parse_floats(cells)
+        values = cells.astype(np.float64)
     except ValueError:
         return None
     if not np.isfinite(values).all():
@@ -89,15 +102,6 @@ def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
     if has_comma:
         return ",", values
     return "." if has_point else "unmarked", values
-
-
-def _parse_floats(cells: Array) -> Array:
-    """Return byte strings as float64, or raise `ValueError`."""
-    if len(cells) <= FIRST_CELLS or "pyarrow.compute" not in sys.modules:  # importing it would take longer
-        return cells.astype(np.float64)
-    from edgetrain.inputs.tables.arrow_text import parse_floats
-
-    return parse_floats(cells)
 
 
 def _are_codes(cells: Array) -> bool:

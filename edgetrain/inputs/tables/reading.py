@@ -354,12 +354,12 @@ def _find_doubtful_rows(block: Block, header: Header) -> Array:
     # Only the last named column is looked at first, as in `select_rows`. If all columns have names, an empty cell there
     # is an ordinary gap as long as two other cells are filled.
     last = max((place for place, name in enumerate(header.names) if name), default=0)
-    cells = block.columns[last]
+    cells = block.columns[last][:]
     name = header.names[last]
     is_doubtful = ~_find_filled(cells)
     if is_doubtful.any() and all(header.names):
         is_empty = cells == b"" if cells.dtype.kind == "S" else is_doubtful
-        is_doubtful = is_empty & (np.sum([*map(_find_filled, block.columns)], 0) < 2)
+        is_doubtful = is_empty & (np.sum([_find_filled(column[:]) for column in block.columns], 0) < 2)
     if cells.dtype.kind != "f":
         is_doubtful |= cells == (name.encode() if cells.dtype.kind == "S" else name)
     return is_doubtful

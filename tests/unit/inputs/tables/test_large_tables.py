@@ -1,4 +1,4 @@
-"""NumPy reads large files in pieces.
+"""pyarrow reads large files in pieces.
 
 Whatever is asked of such a table, the answer is that of `csv` and Python's `float`.
 """
@@ -166,6 +166,42 @@ def test_plain_numbers_never_become_strings(separator, mark, tmp_path, monkeypat
     monkeypatch.setattr("edgetrain.inputs.tables.reading.select_rows", None)
     x = Columns(Number("b"), Number("c", mean=-1)).encode(read_table(path, Reading()))
     assert x.tolist() == [[at + 0.25, at if at % 9 else -1] for at in range(400)]
+
+
+@pytest.mark.parametrize("has_pyarrow", [True, False])
+def test_long_columns_are_read_as_pandas_reads_them(has_pyarrow, tmp_path, monkeypatch):
+    import pandas as pd
+
+    rng = np.random.default_rng(0)
+    count = 30_000
+    frame = pd.DataFrame(
+        {
+            "shop": [*rng.choice(["north", 'the "old" one', "Łódź, centre"], count - 1), "last"],
+            "sorted": np.maximum(np.arange(count) - 5000, 0),
+            "age": rng.integers(18, 80, count),
+            "fee": rng.normal(size=count),
+            "rare": np.where(rng.random(count) < 0.01, np.nan, rng.normal(size=count).round(3)),
+        }
+    )
+    frame.to_csv(path := tmp_path / "table.csv", index=False)
+    monkeypatch.setattr(text_rows, "MIN_ARROW_CHARACTERS", 0)
+    monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 500_000)
+    if has_pyarrow:
+        monkeypatch.setattr("edgetrain.inputs.tables.reading.select_rows", None)
+    else:
+        monkeypatch.setattr(text_rows, "find_spec", lambda _: None)
+        monkeypatch.setattr("edgetrain.inputs.tables.arrow_text.split_text", None)
+    table = read_table(path, Reading())
+    for rows in (slice(None), np.arange(7, count, 3)):
+        part = table.rows(rows)
+        for place, name in enumerate(frame):
+            expected = frame[name].to_numpy()[rows]
+            different, codes = distinct(part.columns[place])
+            if name == "shop":
+                assert different == [*pd.unique(expected)]
+            else:
+                np.testing.assert_array_equal(part.numbers(place).values, expected)
+            assert [different[code] for code in codes] == part.columns[place].tolist()
 
 
 def test_a_large_parquet_file_is_read_as_a_small_one(tmp_path, small_pieces):
