@@ -12,6 +12,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.equal_rows import is_among
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.tasks.example_identity import Keys, hash_rows
@@ -43,6 +44,10 @@ class Recurrences:
         """Return the hashes (`hash_rows`) of the inputs that occur in at least two different readings."""
         inputs = np.concatenate(self._inputs)
         readings = np.concatenate(self._readings)
+        rising = np.sort(inputs)
+        is_repeated = is_among(inputs, rising[1:][rising[1:] == rising[:-1]])
+        inputs = inputs[is_repeated]
+        readings = readings[is_repeated]
         _, firsts, groups = np.unique(inputs, return_index=True, return_inverse=True)
         # `readings[firsts][groups]` is, for each row, the reading of the first row with the same inputs.
         return np.unique(inputs[readings != readings[firsts][groups]])

@@ -106,5 +106,6 @@ def _compute_steps(values: Array, clients: Array | None) -> Array:
     if clients is None:
         return np.diff(values[rows])
     # Group the rows by client, in their order, and leave out the steps from one client to the next.
+    clients = clients.astype(np.min_scalar_type(clients.max(initial=0)))  # small types are sorted faster
     rows = rows[np.argsort(clients[rows], kind="stable")]
     return np.asarray(np.diff(values[rows])[np.diff(clients[rows]) == 0])

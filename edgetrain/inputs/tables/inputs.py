@@ -147,7 +147,7 @@ def _find_clock_cell(table: Table, place: int) -> str | None:
     Prices such as `12.50` match it, too, but they are not written with a leading 0.
     """
     # The first cells rule out most columns, without a pass over all rows.
-    if not all(CLOCK.fullmatch(read_cell_text(cell)) for cell in table.columns[place][:COUNTED]):
+    if not all(CLOCK.fullmatch(read_cell_text(cell)) for cell in table.columns[place][:FIRST_ROWS]):
         return None
     texts = [*map(read_cell_text, distinct(table.columns[place])[0])]
     return next((text for text in texts if text.startswith("0")), None) if all(map(CLOCK.fullmatch, texts)) else None

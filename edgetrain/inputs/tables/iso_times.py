@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.inputs.tables.blocks import encode_cells, view_bytes
+from edgetrain.inputs.tables.blocks import Repeated, encode_cells, view_bytes
 from edgetrain.inputs.tables.dates import DAY, HOUR, MONTHS, START, parse_zone
 from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
@@ -47,7 +47,7 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
     # A `PackedColumn` stores a large column in pieces. The kind `T` is NumPy's text of any length. For unusual cells,
     # such as very long ones, a part has that kind instead of `S`, and is left to the caller.
     if isinstance(column, PackedColumn):
-        parts = column.read_parts()
+        parts = column.read_coded_parts()
     elif column.dtype.kind == "T":
         parts = iter([encode_cells(column.tolist())])
     else:
@@ -55,9 +55,10 @@ def read_iso_seconds(column: Cells, zone: str | None) -> Array | None:
     seconds = np.empty(len(column))
     begin = 0
     for part in parts:
-        if part.dtype.kind != "S" or (part_seconds := _read_part(part, zone)) is None:
+        cells, rows = (part.different, part.codes[:]) if isinstance(part, Repeated) else (part, slice(None))
+        if cells.dtype.kind != "S" or (part_seconds := _read_part(cells, zone)) is None:
             return None
-        seconds[begin : begin + len(part)] = part_seconds
+        seconds[begin : begin + len(part)] = part_seconds[rows]
         begin += len(part)
     return seconds
 
@@ -90,10 +91,8 @@ def _compute_seconds(cells: Array) -> Array | None:
     # The cells are padded, so that every field exists even if they have no seconds.
     characters = view_bytes(cells.astype(f"S{max(cells.itemsize, FIELDS['microsecond'].stop)}"))
     is_filled = characters[:, 0] > 0
-    # The low four bits of an ASCII digit are its value, and the zeros that pad a short cell count as the digit 0. Each
-    # field [cells, digits] is multiplied by its powers of ten.
     year, month, day, hour, minute, second, microsecond = (
-        (characters[:, place] & 0x0F) @ 10 ** np.arange(place.stop - place.start)[::-1] for place in FIELDS.values()
+        _join_digits(characters[:, place]) for place in FIELDS.values()
     )
     # NumPy counts months from 1970.
     months = (MONTHS * (year - 1970) + month - 1).astype("datetime64[M]")
@@ -107,6 +106,16 @@ def _compute_seconds(cells: Array) -> Array | None:
         return None
     whole_days = (days - np.datetime64(START.date())).astype(np.int64)
     return np.where(is_filled, (whole_days * DAY * 10**6 + time_of_day) / 10**6, np.nan)
+
+
+def _join_digits(characters: Array) -> Array:
+    """Return the number that each row of digits is."""
+    numbers = np.zeros(len(characters), np.int64)
+    # The low four bits of an ASCII digit are its value, and the zeros that pad a short cell count as the digit 0.
+    for digits in characters.T:
+        numbers *= 10
+        numbers += digits & 0x0F
+    return numbers
 
 
 def _remove_ending(cells: Array, ending: bytes) -> Array:
