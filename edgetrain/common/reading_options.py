@@ -109,8 +109,8 @@ class ReadingOptions:
         str | None,
         ReadingOption(
             FOLDERS,
-            "--csv, --voc, --yolo: the encoding of text that is not Unicode, such as windows-1252 (default: detected "
-            "from the labels).",
+            "--csv, --voc, --yolo: the encoding of text without a byte order mark, such as windows-1252 (default: "
+            "detected; a guess is named in the notes).",
             metavar="NAME",
             is_notation=True,
         ),

@@ -16,7 +16,6 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from edgetrain import limits
-from edgetrain.common.text.json_nesting import measure_nesting
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs.arrays.files import ArrayInvalid, read_npy_header
@@ -71,14 +70,6 @@ def check_log_rows(rows: int) -> None:
 def count_lines(body: bytes) -> int:
     """Return the number of line ends in a text, whether it uses LF, CR or CR LF."""
     return max(body.count(b"\n"), body.count(b"\r"))
-
-
-def check_nesting(text: str) -> None:
-    """Refuse JSON text whose lists and objects are nested too deeply, without parsing it."""
-    if (depth := measure_nesting(text)) > limits.PREDICTION_NESTING:
-        raise _make_too_large_error(
-            f"the body has {depth:,} levels of lists and objects: expected at most {limits.PREDICTION_NESTING}"
-        )
 
 
 def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:

@@ -30,7 +30,7 @@ from edgetrain.clients.device.growing import JSON_LINES_ENDINGS, GrowingFile
 from edgetrain.clients.device.inputs import LOOK_SECONDS, Chunk, Input, InputImage, Notice, Part, Source
 from edgetrain.clients.device.lines import parse_instance
 from edgetrain.clients.device.recordings import CompleteInput, check_options, find_follower, follows_bytes
-from edgetrain.common.text.decoding import LOOKED_AT, is_binary
+from edgetrain.common.text.decoding import HEAD_BYTES
 from edgetrain.common.text.folders import files_below
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.declarations import find_served_kind
@@ -41,6 +41,7 @@ from edgetrain.inputs.images.examples import TrustedImage
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.spec import TABLES
+from edgetrain.inputs.tables.text_encoding import is_binary
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file, read_json_instances
 
@@ -269,7 +270,7 @@ class Files(Source):
 
 def _is_binary_file(path: Path) -> bool:
     with path.open("rb") as file:
-        return is_binary(file.read(LOOKED_AT))
+        return is_binary(file.read(HEAD_BYTES), None)
 
 
 def _can_follow(predictor: Predictor, path: Path, origin: InputOrigin) -> bool:

@@ -13,13 +13,14 @@ reading, such as the encoding.
 """
 
 import codecs
+import io
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import suppress
 from copy import copy, deepcopy
 from dataclasses import replace
 from itertools import chain, groupby
-from typing import Final, Literal
+from typing import Final, Literal, cast
 
 import numpy as np
 
@@ -28,9 +29,8 @@ from edgetrain.clients.device.inputs import Chunk, Input, Instances, Notice, Par
 from edgetrain.clients.device.recordings import Cutting, find_follower, find_form, is_forecaster
 from edgetrain.clients.device.records import Line, Records
 from edgetrain.clients.device.refusals import Refusal, classify_unanswered
-from edgetrain.common.text.code_pages import decode_known
-from edgetrain.common.text.decoding import encoding_of
-from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.decoding import describe_guess, detect_encoding, find_encoding, is_unicode
+from edgetrain.common.text.json_reading import JsonInvalid, parse_json
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.encoders import EncodedInputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
@@ -42,8 +42,11 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_instances
 
 LINE_END: Final = re.compile(r"\r\n|\r|\n")
-#: What a byte that is not UTF-8 is decoded to.
-NOT_UTF8: Final = re.compile("[\udc80-\udcff]")
+#: What stands for bytes that are not text. Valid text has no such characters.
+NOT_TEXT: Final = re.compile("[\udc80-\udcff]")
+#: An error handler for this, because `surrogateescape` cannot escape the bytes of UTF-16.
+KEEP_FAULT: Final = "edgetrain.keep_fault"
+codecs.register_error(KEEP_FAULT, lambda error: ("\udcff", cast("UnicodeDecodeError", error).end))
 #: Bytes that show a text's encoding.
 MARK_BYTES: Final = 4
 #: The most keys of a log in JSON Lines that are remembered.
@@ -92,6 +95,8 @@ class Lines:
         self._after_return = False
         #: Whether the text's first bytes show that it is Unicode, as a byte order mark does.
         self._is_marked = False
+        #: The code pages that a notice has named.
+        self._guesses = set[str]()
         #: Whether the unfinished line has been refused for its length, so that its rest is dropped.
         self._is_within_long_line = False
         #: The last line, if it was answered before its line end.
@@ -162,11 +167,13 @@ class Lines:
             self._beginning += piece
             if len(self._beginning) < MARK_BYTES and not is_last:
                 return []
-            encoding, mark = encoding_of(self._beginning)
-            self._is_marked = bool(mark) or encoding != "utf-8"
-            # Without a mark, wrong bytes are kept, because they may be letters of a code page.
-            self._decoder = codecs.getincrementaldecoder(encoding)("replace" if self._is_marked else "surrogateescape")
-            piece = self._beginning[mark:]
+            encoding = detect_encoding(io.BytesIO(self._beginning)) or "utf-8"
+            self._is_marked = is_unicode(encoding) and encoding != "utf-8"
+            if self._is_marked:
+                self._decoder = codecs.getincrementaldecoder(encoding)(KEEP_FAULT)
+            else:  # the bytes are kept for `_decode`, because later lines may be the first to show a code page
+                self._decoder = codecs.getincrementaldecoder("utf-8")("surrogateescape")
+            piece = self._beginning
             self._beginning = b""
         decoded = self._decoder.decode(piece, is_last)
         # A piece may end between the two characters of one CRLF.
@@ -222,11 +229,7 @@ class Lines:
             if len(line) > limits.MAX_LINE_CHARACTERS:
                 yield InputInvalid(describe_long_line(self._file, number))
         lines = [(number, line) for number, line in lines if len(line) <= limits.MAX_LINE_CHARACTERS]
-        try:
-            lines = self._in_code_page(predictor, lines)
-        except DataFileInvalid as error:
-            yield InputInvalid(f"{error}; lines {lines[0][0]} to {lines[-1][0]} are not answered")
-            return
+        lines = yield from self._decode(predictor, lines)
         first = next((line for _, line in lines if line.strip()), None)
         form = find_form(predictor)
         # `form` has the columns that the version reads. A version without one takes no table, so the text must be JSON.
@@ -268,17 +271,29 @@ class Lines:
                 return [Instances(self._file, "line", numbers, self._reading.apply(table))]
         return [parse_instance(predictor, row, self._reading, self._file, "line", number) for number, row in rows]
 
-    def _in_code_page(self, predictor: Predictor, lines: list[Line]) -> list[Line]:
-        """Decode lines again if they are not UTF-8, or if the user names their encoding."""
+    def _decode(self, predictor: Predictor, lines: list[Line]) -> Generator[Part, None, list[Line]]:
+        """Return the lines in their encoding. Yield an error for those that are not text, and a notice of a guess."""
+        if self._is_marked:
+            damaged = {number for number, line in lines if not line.isascii() and NOT_TEXT.search(line)}
+            for number in sorted(damaged):
+                yield InputInvalid(f"{self._file}, line {number} has bytes that are not text in its encoding")
+            return [line for line in lines if line[0] not in damaged]
         text = "\n".join(line for _, line in lines)
-        if not lines or self._is_marked or not (self._reading.encoding or NOT_UTF8.search(text)):
+        if text.isascii():
             return lines
         form = find_form(predictor)
         reading = self._reading if form is None else form.adapt_reading(self._reading)
-        # This restores the file's bytes. The expected column names and words help to recognise the code page.
-        body = text.encode(errors="surrogateescape")
-        decoded, _ = decode_known(body, self._file, reading.encoding, (*reading.names, *reading.words))
-        return [(number, line) for (number, _), line in zip(lines, decoded.split("\n"), strict=False)]
+        # This restores the file's bytes.
+        body = f"{text}\n".encode(errors="surrogateescape")
+        try:
+            name, _ = find_encoding(io.BytesIO(body), self._file, reading.encoding, (*reading.names, *reading.words))
+        except DataFileInvalid as error:
+            yield InputInvalid(f"{error}; lines {lines[0][0]} to {lines[-1][0]} are not answered")
+            return []
+        if reading.encoding is None and not is_unicode(name) and name not in self._guesses:
+            self._guesses.add(name)
+            yield Notice(f"{describe_guess(name)}: {self._file}")
+        return [(number, line) for (number, _), line in zip(lines, body.decode(name).split("\n"), strict=False)]
 
     def _instance(self, predictor: Predictor, number: int, line: str) -> Instances | InputInvalid:
         try:

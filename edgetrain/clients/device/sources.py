@@ -24,13 +24,14 @@ from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input,
 from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, check_options, follows_bytes
 from edgetrain.common.options import flag
-from edgetrain.common.text.decoding import LOOKED_AT, decode, is_binary
+from edgetrain.common.text.decoding import check_encoding
 from edgetrain.common.text.option_groups import NOTATION
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import TrustedImage
 from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.text_encoding import is_binary
 from edgetrain.models.inference.predictor import Predictor
 
 IMAGE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
@@ -86,7 +87,7 @@ class StandardInput(Source):
             # The model takes recordings that are not text.
             if follows_bytes(predictor):
                 self._reader = BinaryRecording(self._origin)
-            elif not (self._has_images or self._encoding) and is_binary(piece[:LOOKED_AT]):
+            elif not self._has_images and is_binary(piece, self._encoding):
                 self.has_ended = True
                 expected = "JPEG or PNG" if predictor.interface.takes == "pictures" else "text"
                 yield InputInvalid(f"standard input is binary: expected {expected}")
@@ -148,7 +149,7 @@ def choose_source(
         raise UsageError("--rate and --time-column are for the logs of --input: leave them out")
     if reading is not None and reading.encoding is not None:
         # Called for its error, so that an unknown encoding is refused before any input is read.
-        decode(b"", "--encoding", reading.encoding)
+        check_encoding(reading.encoding, "--encoding")
     text = camera if input_ is None else input_
     path = from_home(text) if text and text != STANDARD_INPUT and "://" not in text else None
     is_folder = path is not None and path.is_dir()

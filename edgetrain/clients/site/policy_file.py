@@ -22,8 +22,8 @@ from pydantic import ValidationError
 
 from edgetrain.clients.site.plain_words import SUMS, budget_words, keeper_words
 from edgetrain.common.bounded_reads import read_bounded_file
-from edgetrain.common.text.decoding import decode
-from edgetrain.common.text.json_files import read_json
+from edgetrain.common.text.decoding import decode_unicode
+from edgetrain.common.text.json_reading import read_json
 from edgetrain.common.text.printable import printable_json
 from edgetrain.common.text.toml_files import MAX_TOML_BYTES, TomlInvalid, parse_toml
 from edgetrain.common.x25519 import flaw_of
@@ -72,7 +72,9 @@ def read_policy(file: Path) -> SitePolicy:
     """
     try:
         # All line endings become "\n", so that an error's line number selects the right line below.
-        text = decode(read_bounded_file(file, MAX_TOML_BYTES), str(file)).replace("\r\n", "\n").replace("\r", "\n")
+        text = (
+            decode_unicode(read_bounded_file(file, MAX_TOML_BYTES), str(file)).replace("\r\n", "\n").replace("\r", "\n")
+        )
         settings = parse_toml(text)
     except OSError as error:
         raise SiteInvalid(

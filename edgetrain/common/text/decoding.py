@@ -1,164 +1,185 @@
-"""Decode text as people, Windows and spreadsheets save it.
+"""Turn bytes into text. chardet names the encoding, and Python's codecs skip byte order marks.
 
-A *mark* is a byte order mark at the start of a file. A variable `mark` that is a number is its length in bytes.
+`where` begins a message, `encoding` is the user's choice, and `known` are words that the text should have, such as a
+task's classes and columns.
 """
 
 import codecs
 import io
-from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+import json
+import re
+from collections.abc import Collection, Iterator
+from functools import lru_cache
+from itertools import filterfalse
+from typing import BinaryIO, Final, NamedTuple
 
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 
-if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
-
-#: Byte order marks, the longer ones first: UTF-16's is the beginning of UTF-32's.
-MARKS: Final = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-#: Bytes that show whether text without a byte order mark is UTF-16: for English, every second byte is zero.
-LOOKED_AT: Final = 4096
-#: The control characters other than white space.
-#: A text may have a few, such as a separator, or zeros after a power cut.
-CONTROLS: Final = frozenset(range(32)) - frozenset(b"\t\n\v\f\r")
-#: The most different ones that a text may have.
-MAX_CONTROLS: Final = 6
-READ_BYTES: Final = 2**18
+READ_BYTES: Final = 2**16
+#: The bytes at the beginning of a file that show whether it is text.
+HEAD_BYTES: Final = 4096
+#: The sample comes from this many parts of a file that are not ASCII.
+MAX_PARTS: Final = 16
+#: Turns whatever ends a cell into a line feed. A bar can be the second byte of a letter.
+CELL_ENDS: Final = bytes.maketrans(bytes(range(32)) + b',;"', b"\n" * 35)
+#: A power cut can leave these in any text.
+ZEROS: Final = re.compile(rb"\0{8,}")
+#: The codecs for text that begins with a byte order mark.
+MARKED: Final = ("utf-8-sig", "utf-16", "utf-32")
 #: These codecs are refused. They decode escapes, which may give lone surrogates, and UTF-8 cannot encode those.
 ESCAPING_CODECS: Final = ("punycode", "unicode-escape", "raw-unicode-escape", "utf-7")
 
 
-def encoding_of(beginning: bytes) -> tuple[str, int]:
-    """Return the Unicode encoding of text by its first bytes, and the length of its byte order mark."""
-    for mark, encoding in MARKS:
-        if beginning.startswith(mark):
-            return encoding, len(mark)
-    # `& ~1` rounds down to an even length. The text is UTF-16 if more than half of the even or of the odd bytes are
-    # zero, and none of the others.
-    looked_at = beginning[: min(LOOKED_AT, len(beginning) & ~1)]
-    zeros = looked_at[0::2].count(0), looked_at[1::2].count(0)
-    if max(zeros) > len(looked_at) // 4 and min(zeros) == 0:
-        return ("utf-16-be" if zeros[0] else "utf-16-le"), 0
-    return "utf-8", 0
+class TextEncoding(NamedTuple):
+    """A codec's name, and a remark for the end of error messages if it may be the wrong one."""
+
+    name: str
+    doubt: str = ""
 
 
-def is_binary(beginning: bytes) -> bool:
-    """Return whether a file's first bytes have too many different control characters to be text."""
-    # Bytes with a mark, or that look like UTF-16, are text, although they may have many such values.
-    return encoding_of(beginning) == ("utf-8", 0) and len(CONTROLS.intersection(beginning)) > MAX_CONTROLS
+def detect_encoding(file: BinaryIO, known: Collection[str] = ()) -> str | None:
+    """Return the codec for a file's bytes, or None if they are not text."""
+    sample = _take_sample(file)
+    if not sample:
+        return "utf-8"
+    import chardet  # ASCII is spared its 50 ms
+
+    candidates = _list_candidates(sample, frozenset(filterfalse(str.isascii, known)))
+    name = chardet.detect(
+        sample, include_encodings=candidates, no_match_encoding=candidates[0], max_bytes=READ_BYTES, compat_names=False
+    )["encoding"]
+    return name and name.replace("ascii", "utf-8").replace("cp125", "windows-125")
 
 
-def decode(body: bytes, where: str, encoding: str | None = None) -> str:
-    """Decode a file's text. `where` is the beginning of error messages; `encoding` is for text that is not Unicode.
+def _take_sample(file: BinaryIO) -> bytes:
+    """Return the different cells beyond ASCII. Numbers and repetitions would drown the few words of a table."""
+    head = ZEROS.sub(b"", file.read(HEAD_BYTES))
+    if b"\0" in head:  # cells cannot be cut from UTF-16 or from binary data
+        return head
+    file.seek(0)
+    cells = dict[bytes, None]()
+    rest = b""
+    parts = 0
+    while parts < MAX_PARTS and len(rest) < READ_BYTES and (part := file.read(READ_BYTES)):
+        if rest.isascii() and part.isascii():
+            rest = b""
+            continue
+        parts += 1
+        *whole, rest = (rest + part).translate(CELL_ENDS).split(b"\n")
+        cells |= dict.fromkeys(filterfalse(bytes.isascii, whole))
+    return b" ".join([*cells, b"" if rest.isascii() else rest])
+
+
+def _list_candidates(sample: bytes, known: frozenset[str]) -> list[str]:
+    """Return the encodings in which the sample has the most known words, or else the usual ones; and Unicode's."""
+    from chardet import EncodingEra
+    from chardet.registry import get_candidates
+
+    # Windows has supersets of the two that are left out.
+    usual = [one.name for one in get_candidates(EncodingEra.MODERN_WEB) if one.name not in ("shift_jis_2004", "euc_kr")]
+    if not known:
+        return ["cp1252", *usual]
+    names = [*usual, *(one.name for one in get_candidates(EncodingEra.LEGACY_MAC | EncodingEra.DOS))]
+    words = {*_split_words(sample)}
+    found = {name: len(words & _spell(known, name)) for name in names}
+    most = max(found.values())
+    fitting = [name for name in names if found[name] == most] if most else ["cp1252", *usual]
+    return [*fitting, *filter(is_unicode, usual)]
+
+
+@lru_cache(maxsize=256)
+def _spell(known: frozenset[str], encoding: str) -> frozenset[bytes]:
+    """Return the bytes of words in an encoding, in any usual letter case. A device asks for each of its lines."""
+    text = " ".join(known)
+    cases = f"{text} {text.lower()} {text.upper()} {text.title()}"
+    return frozenset(_split_words(cases.encode(encoding, "replace")))
+
+
+def _split_words(text: bytes) -> Iterator[bytes]:
+    return filterfalse(bytes.isascii, text.translate(CELL_ENDS).replace(b"|", b" ").split())
+
+
+def is_unicode(encoding: str) -> bool:
+    """Return whether a result of `detect_encoding` is certain, unlike the guess of a code page."""
+    return encoding.startswith("utf")
+
+
+def describe_guess(encoding: str) -> str:
+    """Return the remark about files that were read in a detected code page."""
+    return f"Files that are not UTF-8, read as {encoding} ({option('encoding')} sets it)"
+
+
+def find_encoding(file: BinaryIO, where: str, encoding: str | None, known: Collection[str]) -> TextEncoding:
+    """Return the encoding of a file of any size. Only a byte order mark overrules the user.
 
     Raises:
-        DataFileInvalid: the bytes are not text in this encoding. The message names the first wrong line.
+        DataFileInvalid: the bytes are not text in it, or the user's encoding is unknown.
     """
-    name, mark = choose_encoding(body, where, encoding)
-    if (wrong := find_wrong_byte(io.BytesIO(body), name, mark)) is not None:
-        raise wrong.make_error(where, name) from wrong.cause
-    return body[mark:].decode(name)
+    detected = detect_encoding(file, known)
+    name = detected if encoding is None or detected in MARKED else check_encoding(encoding, where)
+    if name is None:
+        raise DataFileInvalid(f"{where} is binary: expected text")
+    remedy = f"use {option('encoding')} to change it"
+    check_text(file, where, name, f", or {remedy}")
+    if encoding is None and not is_unicode(name):
+        return TextEncoding(name, f" (not UTF-8: read as {name}; {remedy})")
+    if encoding is not None and detected == "utf-8" and not all(map(bytes.isascii, _read_parts(file))):
+        return TextEncoding(name, f" (read as {encoding} because of {option('encoding')}, but it is also valid UTF-8)")
+    return TextEncoding(name)
 
 
-def choose_encoding(beginning: bytes, where: str, encoding: str | None) -> tuple[str, int]:
-    """Return the encoding of text and the length of its byte order mark.
-
-    A mark decides. Without one, the user's `encoding` is taken, or else the result of `encoding_of`.
+def check_encoding(encoding: str, where: str) -> str:
+    """Return the codec for a user's encoding of text without a byte order mark.
 
     Raises:
-        DataFileInvalid: the encoding is unknown.
+        DataFileInvalid: it is unknown.
     """
-    detected, mark = encoding_of(beginning)
-    if encoding is not None and not mark:
-        detected = encoding
     try:
         # This trial raises for an unknown codec, and for one that is not meant for files, such as idna or base64.
-        b"a".decode(detected, "replace")
-        if codecs.lookup(detected).name in ESCAPING_CODECS:
-            raise LookupError(detected)
+        b"a".decode(encoding, "replace")
+        if (name := codecs.lookup(encoding).name) in ESCAPING_CODECS:
+            raise LookupError(encoding)
     except (LookupError, ValueError) as error:
         raise DataFileInvalid(
-            f"{where}: the encoding {detected!r} is unknown: expected one such as utf-8 or windows-1252"
+            f"{where}: the encoding {encoding!r} is unknown: expected one such as utf-8 or windows-1252"
         ) from error
-    # The user has named no byte order, and there is no mark, without which these codecs' incremental decoders fail.
-    if (name := codecs.lookup(detected).name) in ("utf-16", "utf-32"):
-        return f"{name}-le", 0
-    return detected, mark
+    # The incremental decoders of these two fail without a mark.
+    return f"{name}-le" if name in ("utf-16", "utf-32") else encoding
 
 
-class WrongByte(NamedTuple):
-    """The first byte that is not text in an encoding."""
-
-    line: int
-    cause: UnicodeDecodeError
-
-    def make_error(self, where: str, encoding: str) -> DataFileInvalid:
-        """Return the error that names it."""
-        byte = self.cause.object[self.cause.start]
-        return DataFileInvalid(
-            f"{where}, line {self.line}: byte {byte:#04x} is not {encoding.upper()}: expected text saved as UTF-8"
-        )
-
-
-def find_wrong_byte(file: BinaryIO, encoding: str, start: int) -> WrongByte | None:
-    """Decode a file from the position `start` in constant memory, and return its first fault, if it has one."""
-    file.seek(start)
+def check_text(file: BinaryIO, where: str, encoding: str, remedy: str = "") -> None:
+    """Raise `DataFileInvalid` with the line of the first byte that is not text in an encoding, in constant memory."""
     decoder = codecs.getincrementaldecoder(encoding)()
-    decoded_parts = 0
     try:
-        while part := file.read(READ_BYTES):
+        for part in _read_parts(file):
             decoder.decode(part)
-            decoded_parts += 1
         decoder.decode(b"", final=True)
     except UnicodeDecodeError as error:
-        file.seek(start)  # counting lines takes longer than decoding, so it waits for a fault
-        decoder.reset()
-        lines = sum(decoder.decode(file.read(READ_BYTES)).count("\n") for _ in range(decoded_parts))
-        # `error.object` has the bytes that the decoder was working on, and lines are counted from 1.
-        return WrongByte(lines + error.object[: error.start].decode(encoding, "replace").count("\n") + 1, error)
-    return None
+        # Counting lines takes longer than decoding, so it waits for a fault. `error.object` ends where the file is.
+        place = file.tell() - len(error.object) + error.start
+        parts = _read_parts(file)
+        before = (next(parts)[: place - start] for start in range(0, place, READ_BYTES))
+        line = 1 + sum(text.count("\n") for text in codecs.iterdecode(before, encoding, "replace"))
+        raise DataFileInvalid(
+            f"{where}, line {line}: byte {error.object[error.start]:#04x} is not "
+            f"{encoding.upper().removesuffix('-SIG')}: expected text saved as UTF-8{remedy}"
+        ) from error
 
 
-def open_utf8(path: Path) -> BinaryIO:
-    """Open a file of Unicode text as UTF-8 without a byte order mark, for parsers that read a stream of bytes.
+def _read_parts(file: BinaryIO) -> Iterator[bytes]:
+    file.seek(0)
+    return iter(lambda: file.read(READ_BYTES), b"")
 
-    Reading raises `UnicodeDecodeError` if the file's content does not match its mark.
+
+def decode_unicode(body: bytes, where: str, encoding: str | None = None) -> str:
+    """Decode a format that is Unicode by definition, such as JSON or TOML. `encoding` is a request's charset.
+
+    Raises:
+        DataFileInvalid: the bytes are not such text, or the encoding is unknown.
     """
-    opened = path.open("rb")
-    encoding, mark = encoding_of(opened.read(LOOKED_AT))
-    opened.seek(mark)
-    return opened if encoding == "utf-8" else io.BufferedReader(_Recoded(opened, encoding))
-
-
-class _Recoded(io.RawIOBase):
-    """Text of another encoding as a readable stream of UTF-8. It cannot seek. `_ready` has the unread output."""
-
-    def __init__(self, opened: BinaryIO, encoding: str) -> None:
-        self._opened = opened
-        self._decoder = codecs.getincrementaldecoder(encoding)()
-        self._ready = b""
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: "WriteableBuffer") -> int:
-        room = memoryview(buffer).cast("B")
-        # A part may decode to nothing if it ends within a character, but returning 0 would mean the end of the file.
-        while not self._ready:
-            part = self._opened.read(LOOKED_AT)
-            self._ready = self._decoder.decode(part, final=not part).encode()
-            if not part:
-                break
-        decoded = self._ready[: len(room)]
-        self._ready = self._ready[len(room) :]
-        room[: len(decoded)] = decoded
-        return len(decoded)
-
-    def close(self) -> None:
-        self._opened.close()
-        super().close()
+    name = json.detect_encoding(body)
+    if encoding is not None and name not in MARKED:
+        name = check_encoding(encoding, where)
+    check_text(io.BytesIO(body), where, name)
+    return body.decode(name)

@@ -17,7 +17,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.data_strings import list_possible_paths
-from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.text.static_values import ParsedModule, resolve_import
 from edgetrain.contracts.trainers import TrainerFile
 
@@ -57,7 +57,7 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Pat
     while waiting:
         name, full_name, path = waiting.pop()
         if name not in sources:
-            source = sources[name] = _recoded(path.read_bytes())
+            source = sources[name] = _read_source(path)
             # The package from which the module's relative imports start.
             parent = full_name if path.name == INIT else full_name.rpartition(".")[0]
             modules[name] = ParsedModule(tree_of(source), parent)
@@ -136,10 +136,11 @@ def digest_of(sources: Mapping[str, bytes | Path]) -> str:
     return hashlib.sha256(json.dumps(digests, sort_keys=True).encode()).hexdigest()
 
 
-def _recoded(source: bytes) -> bytes:
-    """Convert UTF-16, which some editors call Unicode, into UTF-8: Python does not read UTF-16 sources."""
-    encoding, mark = encoding_of(source)
-    return source if encoding == "utf-8" else source[mark:].decode(encoding, "replace").encode()
+def _read_source(path: Path) -> bytes:
+    """Return a source. UTF-16, which some editors call Unicode, becomes UTF-8, because Python does not read it."""
+    source = path.read_bytes()
+    encoding = json.detect_encoding(source)
+    return source if encoding.startswith("utf-8") else decode_unicode(source, str(path)).encode()
 
 
 def tree_of(source: bytes) -> ast.Module:

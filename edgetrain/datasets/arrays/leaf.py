@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from edgetrain.common.text.folders import files_in
-from edgetrain.common.text.json_files import read_member, read_members
+from edgetrain.common.text.json_reading import read_member, read_members
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.arrays import leaf_text

@@ -13,7 +13,7 @@ from typing import ClassVar, Final
 
 import numpy as np
 
-from edgetrain.common.text.json_files import read_member
+from edgetrain.common.text.json_reading import read_member
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.checks import check_boxes

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.common.text.json_files import read_entries, read_member
+from edgetrain.common.text.json_reading import read_entries, read_member
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.common.text.values import flag_of, number_of, whole_of
 from edgetrain.datasets.boxes.annotations import MAX_COORDINATE, Annotations, AnnotationTable, read_box

@@ -7,13 +7,13 @@ the user has, and say how to convert it.
 reader for a folder. A reader that finds nothing of its own format builds its error with `refusal` or `other_format`.
 """
 
+import json
 import re
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.decoding import encoding_of
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
@@ -114,8 +114,8 @@ def format_of_file(file: Path) -> Format | None:
             beginning = opened.read(LOOKED_AT)
     except OSError as error:
         raise DataFileInvalid(f"{file} cannot be read: {error.strerror or error}") from error
-    encoding, mark = encoding_of(beginning)
-    text = beginning[mark:].decode(encoding, "replace")
+    # Only words in ASCII are looked for.
+    text = beginning.decode(json.detect_encoding(beginning), "replace")
     return next((known for known in possible if known.matches(text, is_whole=len(beginning) < LOOKED_AT)), None)
 
 

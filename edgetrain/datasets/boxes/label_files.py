@@ -8,6 +8,7 @@ A *remark* reports something that was skipped or guessed, and does not stop the 
 each, with a count and the names of files.
 """
 
+import io
 import os
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
@@ -16,8 +17,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.bounded_reads import read_bounded_file
-from edgetrain.common.text.code_pages import decode_known
-from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.decoding import check_encoding, check_text, describe_guess, detect_encoding, is_unicode
 from edgetrain.common.text.numbers import number_in
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
@@ -34,8 +34,6 @@ READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})
 IMAGE_SUFFIXES: Final = READABLE | {".bmp", ".gif", ".tif", ".tiff", ".webp", ".heic", ".avif"}
 #: Largest file of annotations or list of images.
 MAX_BYTES: Final = 256 * 2**20
-#: Two remarks. `{}` stands for the name of the option `encoding`, as this user would type it.
-NOT_UNICODE: Final = "Files that are not UTF-8, read in a detected code page ({} sets it)"
 NO_SPLIT: Final = "Skipped images that are in none of the splits"
 
 #: An object's class, its box (x, y, width, height), and whether it is ignored in training. x and y are the top left
@@ -76,23 +74,23 @@ class TextFiles:
             raise DataFileInvalid(f"{file} cannot be read: {error.strerror or error}") from error
 
     def decode(self, file: Path, body: bytes, declared: str | None = None) -> str:
-        """Decode a file's bytes as Unicode if possible, or else in the user's, the `declared` or a detected encoding.
+        """Decode a file's bytes in the detected encoding. The user's or the `declared` one replaces a guess.
 
         `declared` is the encoding that the file itself names.
 
         Raises:
             DataFileInvalid: the bytes are not text.
         """
-        try:
-            return decode(body, str(file))
-        except DataFileInvalid:
-            if b"\0" in body and self._encoding is None:  # it is binary, and trying all code pages would take long
-                raise
-            text, doubt = decode_known(body, str(file), self._encoding or declared, self._known)
-        # `doubt` is a text, which is empty unless the code page had to be guessed.
-        if doubt:
-            self.remark(NOT_UNICODE.format(option("encoding")), file)
-        return text
+        name = detect_encoding(io.BytesIO(body), self._known)
+        named = self._encoding or declared
+        if named is not None and not (name and is_unicode(name)):
+            name = check_encoding(named, str(file))
+        if name is None:
+            raise DataFileInvalid(f"{file} is binary: expected text")
+        check_text(io.BytesIO(body), str(file), name, f", or use {option('encoding')} to change it")
+        if named is None and not is_unicode(name):
+            self.remark(describe_guess(name), file)
+        return body.decode(name)
 
     def text(self, file: Path) -> str:
         """Return a file's text.

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain.common.text.json_nesting import MAX_NESTING
+from edgetrain.common.text.json_reading import MAX_NESTING
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.boxes.formats import YOLO, find_formats, refusal
@@ -85,7 +85,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles, otherwise
         config = read_config(configs[0], texts)
         # In an owner's folder, a list of classes that contradicts the description gets a remark, and is not used.
         for file in filter(is_list_of_classes, files if otherwise else ()):
-            listed_names = texts.body(file).decode(errors="replace").splitlines()
+            listed_names = texts.text(file).splitlines()
             if any(
                 plain(name) not in ("", plain(config.names.get(number, ""))) for number, name in enumerate(listed_names)
             ):

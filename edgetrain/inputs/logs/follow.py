@@ -17,6 +17,7 @@ The resulting `ExampleBatch` has three kinds of messages: `faults` for invalid r
 costs windows, and `notes` for the rest.
 """
 
+import io
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -26,7 +27,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.decoding import detect_encoding
 from edgetrain.common.text.durations import SECONDS
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
@@ -202,10 +203,10 @@ class LogFollower(Follower):
             return False
         with path.open("rb") as file:
             head = file.read(HEAD_BYTES)
-        encoding, mark = encoding_of(head)
+        encoding = detect_encoding(io.BytesIO(head)) or "utf-8"
         # The head may end within a line, so its last one is dropped. The rest is encoded again as UTF-8, to which the
         # user's `encoding` no longer applies.
-        lines = head[mark:].decode(encoding, "replace").splitlines()[:-1]
+        lines = head.decode(encoding, "replace").splitlines()[:-1]
         reading = replace(make_reading(self.settings, origin.reading or Reading()), encoding=None)
         try:
             table = read_table(path, reading, "\n".join(lines).encode())

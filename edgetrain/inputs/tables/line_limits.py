@@ -16,7 +16,7 @@ from typing import BinaryIO, Final
 
 from edgetrain import limits
 from edgetrain.common.bounded_reads import MAX_PIPE_BYTES
-from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.decoding import detect_encoding
 from edgetrain.errors import DataFileInvalid
 
 #: Text is read in parts of this size. A line that lies within one part is below the limit on lines, so only the lines
@@ -67,13 +67,12 @@ def check_line_lengths(parts: Iterable[bytes], where: str) -> int:
 
 
 def _decode_parts(parts: Iterable[bytes]) -> Iterator[str]:
-    """Yield text with line feeds as its only line ends. Code pages are read as UTF-8, whose line ends they share."""
+    """Yield text with line feeds as its only line ends. It is only measured, so wrong bytes do no harm."""
     parts = iter(parts)
     first = next(parts, b"")
-    # `mark` is the length of the byte order mark, which is skipped.
-    encoding, mark = encoding_of(first)
+    encoding = detect_encoding(io.BytesIO(first)) or "utf-8"
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder(encoding)("replace"), translate=True)
-    return map(decoder.decode, chain([first[mark:]], parts))
+    return map(decoder.decode, chain([first], parts))
 
 
 def read_parts(file: BinaryIO) -> Iterator[bytes]:

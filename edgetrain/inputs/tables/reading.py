@@ -31,6 +31,7 @@ from edgetrain.common.options import list_texts
 from edgetrain.common.reading_options import ReadingOptions, check_choices
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.answers import EVERY
+from edgetrain.common.text.decoding import describe_guess, is_unicode
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
@@ -227,13 +228,15 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     for line, cells in top:
         if line <= header.line and isinstance(cells, JoinedCells):
             _report_joined_lines(path, line, cells, skipped)
+    is_guessed = reading.encoding is None and sheet.encoding and not is_unicode(sheet.encoding)
+    guess = [(describe_guess(sheet.encoding), path.name)] if is_guessed else []
     units = next((cells for _, cells in described if len(cells) == len(header.names)), ())
     return Layout(
         sheet,
         header,
         max([header.line, *(line for line, _ in described)]),
         tuple(text if UNIT.fullmatch(text) else "" for text in map(read_cell_text, units)),
-        (*_notes(path, sheet, skipped), *(("Skipped sheets", f"{path.name}, {name}") for name in others)),
+        (*guess, *_notes(path, sheet, skipped), *(("Skipped sheets", f"{path.name}, {name}") for name in others)),
     )
 
 

@@ -106,7 +106,7 @@ def read_sheets(
             read_parquet_pieces, path, min_rows=text_rows.MIN_BLOCK_LINES, piece_bytes=text_rows.PIECE_CHARACTERS
         )
         return [Sheet(path.name, partial(read_parquet_rows, path), pieces=pieces)]
-    if not is_typed and is_binary(path, beginning, encoding):
+    if not is_typed and is_binary(beginning, encoding):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
     longest_line = _check_line_lengths(path, body)
     text_encoding = find_table_encoding(path, body, encoding, known)

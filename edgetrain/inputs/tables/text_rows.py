@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from edgetrain.common.phases import track
-from edgetrain.common.text.code_pages import TextEncoding
+from edgetrain.common.text.decoding import TextEncoding
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.blocks import Row, Rows, split_text
 from edgetrain.inputs.tables.file_bytes import open_bytes
@@ -32,9 +32,7 @@ class TextFile:
 
     def open(self) -> "io.TextIOWrapper[BinaryIO]":
         """Open it. Its lines keep their ends, of any kind."""
-        file = open_bytes(self.path, self.body)
-        file.seek(self.encoding.mark)
-        return io.TextIOWrapper(file, self.encoding.name, "replace", newline="")
+        return io.TextIOWrapper(open_bytes(self.path, self.body), self.encoding.name, "replace", newline="")
 
     def read_rows(self, separator: str) -> Iterator[Row]:
         """Yield all rows."""

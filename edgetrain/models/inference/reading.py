@@ -18,10 +18,11 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain import limits
 from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.content_types import find_charset
-from edgetrain.common.text.decoding import decode
-from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.decoding import decode_unicode
+from edgetrain.common.text.json_reading import MAX_NESTING, JsonInvalid, NestedTooDeeply, parse_json
 from edgetrain.common.text.option_groups import QUERY_READING
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.predictions import ModelInterface
@@ -33,6 +34,7 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.refusals import (
+    TOO_LARGE,
     WRONG_INPUT_TYPE,
     as_input_invalid,
     describe_expected_instance,
@@ -89,9 +91,8 @@ def read_body(
         bounds.check_count(interface, len(inputs), "arrays")
     elif content_type == JSON:
         with as_input_invalid():
-            text = decode(body, "the body", charset)
-        bounds.check_nesting(text)
-        instances = _extract_instances(_parse_json_text(text, "the body"), "the body")
+            text = decode_unicode(body, "the body", charset)
+        instances = _extract_instances(_parse_json_text(text, "the body", limits.PREDICTION_NESTING), "the body")
         bounds.check_instances(interface, instances)
         inputs = read_instances(predictor, instances)
         if isinstance(inputs, Table):
@@ -200,10 +201,12 @@ def read_input_file(
         raise InputInvalid(f"{path} cannot be read: {error.strerror or error}") from error
 
 
-def _parse_json_text(text: str, where: str) -> Any:
+def _parse_json_text(text: str, where: str, max_nesting: int = MAX_NESTING) -> Any:
     """Parse JSON, or raise `InputInvalid` with a message that calls the text `where`."""
     try:
-        return parse_json(text)
+        return parse_json(text, max_nesting)
+    except NestedTooDeeply as error:
+        raise InputInvalid(f"{where}: {error}", code=TOO_LARGE) from error
     except JsonInvalid as error:
         raise InputInvalid(f"{where} is not JSON: {error}") from error
 
@@ -218,7 +221,7 @@ def _extract_instances(document: Any, where: str) -> list[Any]:
 def read_json_instances(path: Path) -> list[Any]:
     """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
     with as_input_invalid():
-        text = decode(read_file_or_pipe(path), str(path))
+        text = decode_unicode(read_file_or_pipe(path), str(path))
     if path.suffix.lower() != ".json":
         lines = enumerate(text.split("\n"), 1)
         return [_parse_json_text(line, f"{path}, line {number}") for number, line in lines if line.strip()]

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.clients.device.keeping import CLASSES_FILE, format_yolo_line
-from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed, plain
 from edgetrain.datasets.boxes.yolo_config import CONFIGS, is_list_of_classes
@@ -97,7 +97,7 @@ def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
                 f"{CLASSES_FILE} next to each other. Train on such a folder, or write the files in your layout"
             )
     if classes_file in files:
-        return decode(classes_file.read_bytes(), str(classes_file)).rstrip().splitlines()
+        return decode_unicode(classes_file.read_bytes(), str(classes_file)).rstrip().splitlines()
     if files and not known:
         raise UsageError(
             f"no version has arrived yet, so the classes' numbers are unknown: list the classes in {classes_file}"

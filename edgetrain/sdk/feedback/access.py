@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from edgetrain.common.text.classes import Classes
-from edgetrain.common.text.json_files import read_json
+from edgetrain.common.text.json_reading import read_json
 from edgetrain.contracts import ObjectRow
 from edgetrain.errors import ObjectsInvalid
 from edgetrain.models.detection.corrections import ROW, checked_objects

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.common.options import FOREIGN_KEYWORDS, suggest_keyword
-from edgetrain.common.text.json_files import name_of, read_json
+from edgetrain.common.text.json_reading import name_of, read_json
 from edgetrain.common.text.values import number_of, share_of
 from edgetrain.datasets.option_fields import DATA_OPTIONS
 from edgetrain.errors import InvalidRunInput, UsageError

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from edgetrain.clients.site.policy_file import policy_of, read_policy
 from edgetrain.common.locks import lock_folder
-from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import SitePolicy
 from edgetrain.errors import SiteInvalid
@@ -88,7 +88,7 @@ def _rewrite_policy(
     Raises:
         SiteInvalid: the changed policy is invalid, or the two results differ. The file stays as it is.
     """
-    original = decode(file.read_bytes(), str(file))
+    original = decode_unicode(file.read_bytes(), str(file))
     text = original.replace("\r\n", "\n").replace("\r", "\n")
     # A missing `peers` counts as an empty one on both sides of the comparison, so that the last peer can be removed.
     wanted = {"peers": {}, **tomllib.loads(text)}

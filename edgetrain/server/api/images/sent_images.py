@@ -10,7 +10,7 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from edgetrain import limits
-from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.json_reading import JsonInvalid, parse_json
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.http import Request, charset_of, shown
 
@@ -72,8 +72,7 @@ def json_object(body: bytes, expected: str = EXPECTED) -> dict[str, Any]:
     except UnicodeDecodeError as error:
         raise body_invalid("the body is not UTF-8", expected) from error
     except JsonInvalid as error:
-        position = f"line {error.line}, column {error.column}"
-        raise body_invalid(f"the body is not JSON ({position}: {error.cause})", expected) from error
+        raise body_invalid(f"the body is not JSON ({error})", expected) from error
     if not isinstance(value, dict):
         raise body_invalid("the body is not a JSON object", expected)
     return value

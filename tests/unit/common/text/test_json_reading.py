@@ -6,12 +6,12 @@ from pathlib import Path
 
 import ijson
 import pytest
-
 from edgetrain.common.text.json_files import read_entries, read_json, read_member, read_members
 from edgetrain.common.text.json_nesting import MAX_NESTING
 from edgetrain.common.text.json_places import PlacedStream
-from edgetrain.errors import DataFileInvalid
 from tests.helpers.json_faults import FAULTS
+
+from edgetrain.errors import DataFileInvalid
 
 TEXT = '{"größe": 1.5, "images": [{"id": 1, "of": {"a": 2}}, {"id": 2.0}], "users": {"f1": [1], "f2": [2]}}'
 ENCODINGS = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
