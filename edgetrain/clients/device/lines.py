@@ -279,7 +279,7 @@ class Lines:
                 yield InputInvalid(f"{self._file}, line {number} has bytes that are not text in its encoding")
             return [line for line in lines if line[0] not in damaged]
         text = "\n".join(line for _, line in lines)
-        if text.isascii():
+        if not lines or (text.isascii() and self._reading.encoding is None):
             return lines
         form = find_form(predictor)
         reading = self._reading if form is None else form.adapt_reading(self._reading)

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator
 from functools import partial
 from itertools import accumulate
 from pathlib import Path
-from typing import Any, BinaryIO, Final
+from typing import Any, Final, TextIO
 
 from edgetrain.common.bounded_reads import MAX_SETTINGS_BYTES, read_bounded_file, read_stream
 from edgetrain.common.text.decoding import decode_unicode
@@ -167,10 +167,10 @@ def _parsed(file: Path, method: str, prefix: str, only: Collection[str] = ()) ->
     faulty: list[str] = []
     after = ""
     try:
-        with file.open("rb") as opened:
+        with file.open("rb") as opened, io.TextIOWrapper(opened, json.detect_encoding(opened.peek(4))) as text:
             # Without `use_float`, ijson would return `Decimal`s.
             for value in getattr(ijson, method)(
-                _Stream(opened), prefix, use_float=True, map_type=partial(_Object, faulty, only)
+                _Stream(text), prefix, use_float=True, map_type=partial(_Object, faulty, only)
             ):
                 if faulty:
                     break
@@ -218,10 +218,8 @@ class _Nesting:
 class _Stream:
     """A file as ijson needs it: in UTF-8 without a byte order mark, and with limited nesting."""
 
-    def __init__(self, opened: BinaryIO) -> None:
-        encoding = json.detect_encoding(opened.read(4))
-        opened.seek(0)
-        self._text = io.TextIOWrapper(opened, encoding, newline="")
+    def __init__(self, text: TextIO) -> None:
+        self._text = text
         self._nesting = _Nesting(MAX_NESTING)
         self._part = b""
 

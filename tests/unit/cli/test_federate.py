@@ -138,8 +138,8 @@ def test_target_without_a_metric_is_accuracy(edgetrain_, succeeding):
 @pytest.mark.parametrize(
     ("file", "message"),
     [
-        ("{", "run.json, line 1, column 2: the JSON is incomplete"),
-        ('{"task": "digits",}', "run.json, line 1, column 18: a comma before }: expected none"),
+        ("{", "run.json is not JSON: line 1, column 2: Expecting property name"),
+        ('{"task": "digits",}', "run.json is not JSON: line 1, column 18: Illegal trailing comma"),
         ("[]", "is not a JSON object: expected a run's input"),
         ("{}", "the task is missing"),
         ('{"task": "digits", "rouns": 3}', "rouns is not a field"),

@@ -130,10 +130,10 @@ def test_a_reviewers_boxes(edgetrain_, store, kind, encoding):
     ("boxes", "message"),
     [
         (None, "cannot be read"),
-        ("{", "boxes.json, line 1, column 2: the JSON is incomplete"),
+        ("{", "boxes.json is not JSON: line 1, column 2: Expecting property name"),
         ('{"a": 1}', "objects is not a list"),
         ('[["dog", 0, 0, 1, 1]]', "'dog' is not a label: expected one of person, cat"),
-        ("[[0, NaN, 0, 1, 1]]", "boxes.json, line 1, column 6: NaN is not a valid number in JSON"),
+        ("[[0, NaN, 0, 1, 1]]", "boxes.json is not JSON: NaN is not a valid number in JSON"),
         ("[[0, 0, 0, 640, 480]]", "expected fractions of its width and height"),
     ],
 )

@@ -274,7 +274,7 @@ def test_a_programs_own_format_is_named(tmp_path, own, sentence):
 
 def test_a_text_that_ends_early_is_named(tmp_path):
     (tmp_path / "x.json").write_text('{"images": [')
-    with pytest.raises(DataFileInvalid, match=r"x.json, line 1, column 13: the JSON is incomplete"):
+    with pytest.raises(DataFileInvalid, match=r"x.json is not JSON: parse error: premature EOF"):
         CocoFolder(tmp_path / "x.json", tmp_path)
 
 

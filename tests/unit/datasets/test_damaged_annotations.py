@@ -40,7 +40,7 @@ def test_an_image_with_a_huge_width_is_skipped_for_its_shape(tmp_path):
 
 REFUSED = {
     "more than 100 levels of elements": (VocFolder, {"a.xml": "<a>" * 101}),
-    "is not UTF-8": (VocFolder, {"a.xml": b"\xe9\0\0\xff"}),
+    "is binary: expected text": (VocFolder, {"a.xml": b"\xe9\0\0\xff"}),
     "line 1: it has more than 1,000,000 characters": (YoloFolder, {"a.txt": "0 " * 500_001}),
     "is too long for a description": (YoloFolder, {"data.yaml": "names: [" + "a," * 500_000}),
     "it has more than 100 levels": (YoloFolder, {"data.yaml": "names: " + "[" * 101 + "]" * 101}),

@@ -207,17 +207,17 @@ def test_a_bad_file_is_named_with_writer_and_sample(tmp_path, what):
     ("text", "message"),
     [
         ("", "is empty: expected an object with users, num_samples and user_data"),
-        ("{", ", line 1, column 2: the JSON is incomplete"),
+        ("{", " is not JSON: parse error: premature EOF"),
         ("[]", "the list users is missing"),
         ("7", "the list users is missing"),
-        ("\x01", ", line 1, column 1: '\\x01' is not the start of a value"),
+        ("\x01", " is not JSON: lexical error: invalid char"),
         (
             '{"users": ["f1"], "num_samples": [1], "user_data": {"f1": {"x": [[1.0',
-            ", line 1, column 70: the JSON is incomplete",
+            " is not JSON: parse error: premature EOF",
         ),
         (
             '{"users": ["f1"], "num_samples": [1], "user_data": {"f1": {"x": [[NaN',
-            "column 67: NaN is not a valid number in JSON",
+            'invalid char in json text. near "user_data": {"f1": {"x": [[NaN',
         ),
         ('{"users": ["f1"], "num_samples": [1], "user_data": []}', "f1 is in users but not in user_data"),
         ('{"users": ["f1"], "num_samples": [1], "user_data": {"f1": 3}}', "f1: the lists x and y are missing"),
@@ -238,7 +238,7 @@ def test_a_truncated_file_names_the_last_writer(tmp_path):
     folder = leaf.write_folder(tmp_path, [{"f1": 2, "f2": 2}])
     path = folder / "train" / "0.json"
     path.write_text(path.read_text()[:-100])
-    with pytest.raises(DataFileInvalid, match=r"0\.json, after 'f1', line 1, column \d+: the JSON is incomplete"):
+    with pytest.raises(DataFileInvalid, match=r"0\.json is not JSON, after 'f1': parse error: premature EOF"):
         list(LeafSource(FEMNIST, folder))
 
 

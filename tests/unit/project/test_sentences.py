@@ -27,7 +27,6 @@ FOREIGN_TEXT = {
     "clients/device/machine.py",
     "clients/site/identifiers.py",
     "clients/site/policy_file.py",
-    "common/text/json_text.py",
     "common/text/validation_errors.py",
     "datasets/boxes/coco.py",
     "models/inference/onnx_model.py",

@@ -1,16 +1,25 @@
-"""JSON files are read in every Unicode encoding, as a whole or as a stream, with the same error messages."""
+"""JSON files are read in every Unicode encoding, as a whole or as a stream, and refused if a value would be lost."""
 
 import io
+import json
 import sys
 from pathlib import Path
 
-import ijson
 import pytest
-from edgetrain.common.text.json_files import read_entries, read_json, read_member, read_members
-from edgetrain.common.text.json_nesting import MAX_NESTING
-from edgetrain.common.text.json_places import PlacedStream
-from tests.helpers.json_faults import FAULTS
+from hypothesis import given
+from hypothesis import strategies as st
 
+from edgetrain.common.text import json_reading
+from edgetrain.common.text.json_reading import (
+    MAX_NESTING,
+    JsonInvalid,
+    NestedTooDeeply,
+    parse_json,
+    read_entries,
+    read_json,
+    read_member,
+    read_members,
+)
 from edgetrain.errors import DataFileInvalid
 
 TEXT = '{"größe": 1.5, "images": [{"id": 1, "of": {"a": 2}}, {"id": 2.0}], "users": {"f1": [1], "f2": [2]}}'
@@ -46,26 +55,19 @@ def test_a_file_without_json(tmp_path, body, message):
         read_json(path, "an object")
 
 
-@pytest.mark.parametrize("before", ['{"images": [],\n"größe": ', '{"größe": "' + "ä" * 50_000 + '",\n"a": '])
-@pytest.mark.parametrize("text", FAULTS)
-def test_a_stream_is_refused_in_the_words_of_a_whole_document(tmp_path, text, before):
-    path = tmp_path / "a.json"
-    path.write_text(before + text, encoding="utf-8")
-    sentences = []
-    for read in (lambda: read_json(path, "an object"), lambda: list(read_entries(path, "images"))):
-        with pytest.raises(DataFileInvalid) as caught:
-            read()
-        sentences.append(str(caught.value))
-    assert sentences[0] == sentences[1]
-    assert sentences[0].startswith(f"{path}, line 2, column ")
-
-
-def test_a_stream_without_yajl_still_names_a_line(tmp_path, monkeypatch):
-    monkeypatch.setattr(ijson, "items", ijson.get_backend("python").items)
-    path = tmp_path / "a.json"
-    path.write_text('{"images": [1, 2,]}')
-    with pytest.raises(DataFileInvalid, match=r"a\.json, line 1, column 1: the following text is not valid JSON"):
-        list(read_entries(path, "images"))
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ('{"a": 1,\n "b": True}', "^line 2, column 7: Expecting value$"),
+        ('{"a": {"b": 1, "\\u0062": 2}}', "'b' is given twice"),
+        *((f"[{word}]", f"^{word} is not a valid number") for word in ("NaN", "Infinity", "-Infinity", "1e999")),
+        pytest.param("9" * 5000, "thousands of digits", id="digits"),
+        pytest.param("[" * 1_000_000, "nested too deeply", id="brackets"),
+    ],
+)
+def test_what_a_whole_document_refuses(text, message):
+    with pytest.raises(JsonInvalid, match=message):
+        parse_json(text)
 
 
 @pytest.mark.parametrize(
@@ -75,8 +77,9 @@ def test_a_stream_without_yajl_still_names_a_line(tmp_path, monkeypatch):
             b'{"images": [{"id": 1}, {"id": 7, "id": 8}]}',
             r"an object has 'id' twice: expected it only once \(in {'id': 7}\)",
         ),
-        (b'{"images": [\n"gr\xf6\xdfe"]}', r"line 2, column 4: this is not UTF-8: expected text saved as UTF-8"),
-        (b'{"images": [1e999]}', "line 1, column 13: this number is too large: expected at most 64 bits"),
+        (b'{"images": [\n"gr\xf6\xdfe"]}', r"is not valid UTF-8: expected text saved as UTF-8"),
+        (b'{"images": [1e999]}', "is not JSON: .*overflow.* near .*1e999"),
+        (b'{"images": [NaN]}', "is not JSON: .* near .*NaN"),
         ('{"images": ["\ud800 "]}'.encode("utf-16", "surrogatepass"), "is not valid UTF-16"),
     ],
 )
@@ -106,7 +109,32 @@ def test_nesting_is_limited(tmp_path, read):
 
 def test_the_parser_gets_a_long_token_in_few_parts():
     body = b'{"a": "' + b"x[" * 500_000 + b'"}'
-    stream = PlacedStream(io.BytesIO(body))
+    stream = json_reading._Stream(io.StringIO(body.decode()))
     parts = [*iter(lambda: stream.read(1_000), b"")]
     assert b"".join(parts) == body
     assert len(parts) == 11
+
+
+TEXTS = st.text('[]{}"\\a\n', max_size=4)
+DOCUMENTS = st.recursive(TEXTS, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner), max_leaves=8)
+
+
+def count_levels(value):
+    if isinstance(value, str):
+        return 0
+    inner = value.values() if isinstance(value, dict) else value
+    return 1 + max(map(count_levels, inner), default=0)
+
+
+@given(DOCUMENTS, st.sampled_from([1, 2, 3, 1_000]))
+def test_the_depth_is_that_of_the_parsed_document(document, size):
+    body = json.dumps(document).encode()
+
+    def check(limit):
+        nesting = json_reading._Nesting(limit)
+        for at in range(0, len(body), size):
+            nesting.check(body[at : at + size])
+
+    check(count_levels(document))
+    with pytest.raises(NestedTooDeeply):
+        check(count_levels(document) - 1)

@@ -251,7 +251,7 @@ REFUSED = {
     ),
     "a wrong byte": (
         CLEAN.replace("mild", "gr\u00fcn").encode("windows-1252"),
-        "line 4 has label 'grün': expected one of low, mild, heiß, or 0 to 2 (line 3 is not UTF-8: "
+        "line 4 has label 'grün': expected one of low, mild, heiß, or 0 to 2 (not UTF-8: "
         "read as windows-1252; use --encoding to change it)",
     ),
     "a unit that opens a quote": (

@@ -121,7 +121,7 @@ def test_unknown_categories_and_columns_are_noted_and_a_file_has_its_lines(pumps
         ([[81.5, "B", None]], "", "invalid", "row 0 is not an object: expected a row with the columns Heat, Line, Age"),
         ([{**ROW, "Heat": 77}], "", "invalid", "instances, row 0: an example has an unknown id"),
         ([], "", "invalid", "instances is empty"),
-        (b'{"instances": [NaN]}', "", "invalid", "the body is not JSON: line 1"),
+        (b'{"instances": [NaN]}', "", "invalid", "the body is not JSON: NaN is not a valid number"),
         (b'{"rows": []}', "", "invalid", "another document"),
         (b"\xff\xd8\xff", "", "invalid", "the body"),
         (b"Heat,Line\n1,A\n", "text/csv", "invalid", "there is no column Age"),
