@@ -72,10 +72,8 @@ def read_policy(file: Path) -> SitePolicy:
     """
     try:
         # All line endings become "\n", so that an error's line number selects the right line below.
-        text = (
-            decode_unicode(read_bounded_file(file, MAX_TOML_BYTES), str(file))
+        text = decode_unicode(read_bounded_file(file, MAX_TOML_BYTES), str(file))
         text = text.replace("\r\n", "\n").replace("\r", "\n")
-        )
         settings = parse_toml(text)
     except OSError as error:
         raise SiteInvalid(
