@@ -107,7 +107,7 @@ def is_unicode(encoding: str) -> bool:
 
 def describe_guess(encoding: str) -> str:
     """Return the remark about files that were read in a detected code page."""
-    return f"Files that are not UTF-8, read as {encoding} ({option('encoding')} sets it)"
+    return f"Files that are not UTF-8, read as {encoding} (change it with {option('encoding')})"
 
 
 def find_encoding(file: BinaryIO, where: str, encoding: str | None, known: Collection[str]) -> TextEncoding:

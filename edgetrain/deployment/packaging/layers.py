@@ -1,6 +1,6 @@
 """Build the functions' layers, each as a zip file in a cache whose keys depend on the sources.
 
-- `dependencies` is for every handler: NumPy, pydantic, safetensors and Powertools. Lambda's runtime brings boto3.
+- `dependencies` is for every handler: NumPy, pydantic, safetensors, chardet and Powertools. Lambda brings boto3.
 - `runtime` has LiteRT and COCO's metrics, for training and evaluation.
 - `pictures` has Pillow.
 - `signatures` has cryptography, for devices' keys and tokens.

@@ -88,7 +88,7 @@ def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     # cryptography verifies the publisher's signatures, PyJWT writes a device's tokens, dateutil reads dates in tables,
     # and tqdm draws the Python API's progress bars.
     readers = {"ijson", "python-calamine", "pyyaml"}  # of COCO's files, workbooks and YOLO's data.yaml
-    readers |= {"soundfile"}
+    readers |= {"chardet", "soundfile"}
     trainers = {"threadpoolctl"}  # keeps their libraries within an owner's limit on cores
     cameras = {"requests"}  # digest authentication
     assert (

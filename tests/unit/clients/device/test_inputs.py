@@ -78,6 +78,24 @@ def test_all_forms_of_rows_get_the_same_answers(machine, cloud, tmp_path: Path, 
     assert "POST /device/feedback" not in cloud.asked
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_line_with_damaged_text_is_not_answered(machine, cloud, encoding: str):
+    cloud.roll_out(1, model="rows")
+    body = f"{HEADER}1,A,1\n2,A\udcff,1\n3,A,1\n".encode(encoding, "surrogatepass")
+    runner, lines = runner_of(machine, StandardInput(Trickle(body)))
+    runner.once()
+    assert ([line["line"] for line in lines], runner.unanswered) == ([2, 4], 1)
+
+
+def test_a_guessed_code_page_is_named_once(machine, cloud):
+    cloud.roll_out(1, model="rows")
+    body = "Heat,Line,Age,Note\n" + "1,A,1,Größe\n" * 3
+    runner, lines = runner_of(machine, StandardInput(Trickle(body.encode("windows-1252"))))
+    runner.once()
+    assert len(lines) == 3
+    assert sum("read as windows-1252 (change it with --encoding)" in line for line in machine.said) == 1
+
+
 @pytest.mark.parametrize("way", ["file", "pipe"])
 def test_bad_rows_are_reported_and_never_count_against_the_version(machine, cloud, tmp_path: Path, way: str):
     cloud.roll_out(1, model="rows")

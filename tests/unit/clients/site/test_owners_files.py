@@ -128,7 +128,7 @@ def test_several_tasks_have_their_own_data_and_a_place_stays_text():
     ("text", "data", "sentence"),
     [
         ("", DATA, "is empty"),
-        ("The owner continues with\n{}", DATA, "north.json, line 1"),
+        ("The owner continues with\n{}", DATA, "north.json is not JSON: line 1"),
         ('{"name": "north"}', DATA, "is not an invitation"),
         (
             json.dumps({**json.loads(invitation().model_dump_json()), "format": 2}),

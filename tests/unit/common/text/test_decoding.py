@@ -52,7 +52,7 @@ def test_utf8_is_recognised_wherever_its_sample_ends(shift, between):
     [
         *(("windows-1252", word) for word in ("niño", "£", "µg/m³", "città")),
         *(("windows-1250", "Łódź"), ("windows-1251", "да"), ("mac-roman", "grün"), ("cp850", "heiß")),
-        *(("cp932", "犬"), ("cp932", "ポスト"), ("gbk", "猫"), ("euc-kr", "정상"), ("big5", "合格")),
+        *(("cp932", "犬"), ("cp932", "ポスト"), ("gbk", "狗"), ("euc-kr", "정상"), ("big5", "合格")),
     ],
 )
 def test_one_known_word_shows_the_code_page(encoding, word, before):

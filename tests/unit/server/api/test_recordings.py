@@ -126,7 +126,7 @@ def test_the_caller_says_where_the_times_are(serve):
 def test_a_long_log_is_read_in_pieces_as_a_short_one_is(serve, monkeypatch, encoding, ending, order):
     serve(WINDOWS)
     monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-    monkeypatch.setattr(text_rows, "HEAD_CHARACTERS", 200)
+    monkeypatch.setattr("edgetrain.inputs.tables.sheets.HEAD_CHARACTERS", 200)
     monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 100)
     text = (format_log(ROWS[::order][:25]) + format_log(ROWS[::order][25:])).replace(",", ";").replace(".", ",")
     Path("log.csv").write_text(text, encoding, newline=ending)
@@ -142,7 +142,7 @@ def test_a_longer_log_needs_no_more_memory(serve, monkeypatch):
     serve(WINDOWS)
     monkeypatch.setattr(reader, "BATCH_NUMBERS", 2000)
     monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-    monkeypatch.setattr(text_rows, "HEAD_CHARACTERS", 2000)
+    monkeypatch.setattr("edgetrain.inputs.tables.sheets.HEAD_CHARACTERS", 2000)
     monkeypatch.setattr("edgetrain.common.text.decoding.READ_BYTES", 2000)
     monkeypatch.setattr(text_rows, "PIECE_CHARACTERS", 12_000)
     peaks = []
