@@ -93,7 +93,7 @@ def test_a_guessed_code_page_is_named_once(machine, cloud):
     runner, lines = runner_of(machine, StandardInput(Trickle(body.encode("windows-1252"))))
     runner.once()
     assert len(lines) == 3
-    assert sum("read as windows-1252 (change it with --encoding)" in line for line in machine.said) == 1
+    assert sum("read as windows-1252 (change it with --encoding)" in line for line in machine.messages) == 1
 
 
 @pytest.mark.parametrize("way", ["file", "pipe"])

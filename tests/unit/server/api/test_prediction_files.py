@@ -100,7 +100,7 @@ def test_a_table_gets_the_answers_lines_and_notes_of_the_command(service, monkey
     values = [[*one["values"].values()] for part in parts for one in part["predictions"]]
     np.testing.assert_array_equal(values, wanted.values)
     assert [line for part in parts for line in part["lines"]] == wanted.lines.tolist() == [*range(3, 10)]
-    notes = [note.replace("the command edgetrain predict --encoding", "encoding") for note in parts[-1]["notes"]]
+    notes = [note.replace("the command edgetrain predict --encoding", "encoding=") for note in parts[-1]["notes"]]
     assert notes == [*wanted.notes] != []
     assert sum("not UTF-8, read as" in note for note in notes) == (encoding == "cp850")
 
