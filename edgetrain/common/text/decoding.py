@@ -41,11 +41,15 @@ class TextEncoding(NamedTuple):
 def detect_encoding(file: BinaryIO, known: Collection[str] = ()) -> str | None:
     """Return the codec for a file's bytes, or None if they are not text."""
     sample = _take_sample(file)
-    if not sample:
-        return "utf-8"
-    import chardet  # ASCII is spared its 50 ms
+    # ASCII has no sample, and so is spared the time to load chardet.
+    return _detect(sample, frozenset(filterfalse(str.isascii, known))) if sample else "utf-8"
 
-    candidates = _list_candidates(sample, frozenset(filterfalse(str.isascii, known)))
+
+@lru_cache(maxsize=64)  # a device's lines repeat their words
+def _detect(sample: bytes, known: frozenset[str]) -> str | None:
+    import chardet
+
+    candidates = _list_candidates(sample, known)
     name = chardet.detect(
         sample, include_encodings=candidates, no_match_encoding=candidates[0], max_bytes=READ_BYTES, compat_names=False
     )["encoding"]
@@ -68,7 +72,8 @@ def _take_sample(file: BinaryIO) -> bytes:
         parts += 1
         *whole, rest = (rest + part).translate(CELL_ENDS).split(b"\n")
         cells |= dict.fromkeys(filterfalse(bytes.isascii, whole))
-    return b" ".join([*cells, b"" if rest.isascii() else rest])
+    # One byte more than chardet reads tells it that the last character may be cut.
+    return b" ".join([*cells, b"" if rest.isascii() else rest])[: READ_BYTES + 1]
 
 
 def _list_candidates(sample: bytes, known: frozenset[str]) -> list[str]:

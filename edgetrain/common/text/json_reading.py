@@ -44,7 +44,8 @@ def parse_json(text: str, max_nesting: int = MAX_NESTING) -> Any:
     Raises:
         JsonInvalid: it is not JSON, is nested too deeply, an object has a name twice, or a number is not finite.
     """
-    _Nesting(max_nesting).check(text.encode(errors="surrogatepass"))
+    if text.count("[") + text.count("{") > max_nesting:
+        _Nesting(max_nesting).check(text.encode(errors="surrogatepass"))
     try:
         return json.loads(text, object_pairs_hook=_make_object, parse_constant=_read_finite, parse_float=_read_finite)
     except json.JSONDecodeError as error:
