@@ -183,7 +183,7 @@ def decode_unicode(body: bytes, where: str, encoding: str | None = None) -> str:
     Raises:
         DataFileInvalid: the bytes are not such text, or the encoding is unknown.
     """
-    name = json.detect_encoding(body)
+    name: str = json.detect_encoding(body)
     if encoding is not None and name not in MARKED:
         name = check_encoding(encoding, where)
     check_text(io.BytesIO(body), where, name)
