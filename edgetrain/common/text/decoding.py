@@ -21,6 +21,9 @@ READ_BYTES: Final = 2**16
 HEAD_BYTES: Final = 4096
 #: The sample comes from this many parts of a file that are not ASCII.
 MAX_PARTS: Final = 16
+#: The fewest different bytes beyond ASCII that can show a code page.
+MIN_BYTES: Final = 4
+FIRST_BEYOND_ASCII: Final = 0x80
 #: Turns whatever ends a cell into a line feed. A bar can be the second byte of a letter.
 CELL_ENDS: Final = bytes.maketrans(bytes(range(32)) + b',;"', b"\n" * 35)
 #: A power cut can leave these in any text.
@@ -83,14 +86,16 @@ def _list_candidates(sample: bytes, known: frozenset[str]) -> list[str]:
 
     # Windows has supersets of the two that are left out.
     usual = [one.name for one in get_candidates(EncodingEra.MODERN_WEB) if one.name not in ("shift_jis_2004", "euc_kr")]
+    unicode = [*filter(is_unicode, usual)]
+    # A pound sign or one accent fits most code pages, and windows-1252 is the commonest by far.
+    likely = ["cp1252", *(usual if sum(byte >= FIRST_BEYOND_ASCII for byte in set(sample)) >= MIN_BYTES else unicode)]
     if not known:
-        return ["cp1252", *usual]
+        return likely
     names = [*usual, *(one.name for one in get_candidates(EncodingEra.LEGACY_MAC | EncodingEra.DOS))]
     words = {*_split_words(sample)}
     found = {name: len(words & _spell(known, name)) for name in names}
     most = max(found.values())
-    fitting = [name for name in names if found[name] == most] if most else ["cp1252", *usual]
-    return [*fitting, *filter(is_unicode, usual)]
+    return [*(name for name in names if found[name] == most), *unicode] if most else likely
 
 
 @lru_cache(maxsize=256)

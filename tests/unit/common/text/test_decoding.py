@@ -108,3 +108,11 @@ def test_an_unknown_encoding_is_refused():
 def test_random_bytes_are_binary_and_zeros_after_a_power_cut_are_not():
     assert detect_encoding(io.BytesIO(random.Random(1).randbytes(5000))) is None
     assert detect_encoding(io.BytesIO(TEXT.encode("windows-1252") + bytes(4096))) == "windows-1252"
+
+
+@pytest.mark.parametrize("known", [(), ("price", "£")])
+@pytest.mark.parametrize("cell", ["città", "£12.50", "20 °C", "Müller", "5 µm", "€", "São João", "it\u2019s"])
+def test_a_few_bytes_beyond_ascii_are_those_of_windows_1252(cell, known):
+    text = f"name,price\n{cell},1\nother,2\n"
+    body = text.encode("cp1252")
+    assert body.decode(find_encoding(io.BytesIO(body), "table.csv", None, known).name) == text
