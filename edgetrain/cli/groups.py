@@ -22,6 +22,7 @@ from edgetrain.cli import advice
 from edgetrain.cli.cloud import deployment
 from edgetrain.cli.layout import layout_of, print_parameters
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
+from edgetrain.cli.typed_options import list_typed, refuse_replaced
 from edgetrain.common.text.paths import from_home
 
 CONTEXT = {"help_option_names": ["-h", "--help"]}
@@ -66,11 +67,22 @@ def _hide(parameter: Any) -> Any:
     return hidden
 
 
-class Group(_PlainHelp, TyperGroup):
+class _AsTyped:
+    """A mixin like `_PlainHelp`, which lets nothing that the user has typed get lost in the parser."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        words = [*args]  # the parser consumes its list
+        rest: list[str] = super().parse_args(ctx, args)  # type: ignore[misc]
+        if not ctx.resilient_parsing:  # the completion in a shell parses unfinished lines
+            refuse_replaced(ctx, list_typed(ctx, words))
+        return rest
+
+
+class Group(_AsTyped, _PlainHelp, TyperGroup):
     """A group of commands."""
 
 
-class _Command(_PlainHelp, TyperCommand):
+class _Command(_AsTyped, _PlainHelp, TyperCommand):
     """A command, whose help follows the `Layout` of its function if that has one."""
 
     def __init__(self, *arguments: Any, **settings: Any) -> None:

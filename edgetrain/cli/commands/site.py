@@ -83,7 +83,11 @@ def new(
 
     # Several values of `--data` are always TASK=PLACE. A single one is read in that way only if a valid task name
     # precedes its first `=` and a place follows it, because a plain path may contain `=` too.
-    named = {task: place for task, _, place in (value.partition("=") for value in data)}
+    data = [*dict.fromkeys(data)]
+    named: dict[str, str] = {}
+    for task, _, place in (value.partition("=") for value in data):
+        if named.setdefault(task, place) != place:
+            raise UsageError(f"--data {task} is both {named[task]!r} and {place!r}: expected one place for each task")
     is_named = len(data) > 1 or all(place and is_id(task) for task, place in named.items())
     rules = new_site(
         invitation,

@@ -119,16 +119,19 @@ class AnnotatedFolder(ImageCollection):
         self.has_validation = Split.VALIDATION in splits
         # A box is (x, y, width, height), and `image` is a position in `_images`.
         has_area = (self._annotations["box"][:, 2:] > 0).all(1)
+        objects = np.bincount(self._annotations["image"][has_area], minlength=len(self._images))
         #: The largest number of boxes in one image.
-        self.most_objects = int(np.bincount(self._annotations["image"][has_area], minlength=1).max())
+        self.most_objects = int(objects.max())
+        self._without_boxes = int((objects == 0).sum())
         # The objects are sorted by image, so those of image i are between the entries i and i + 1 of this list.
         self._ends = np.searchsorted(self._annotations["image"], np.arange(len(self._images) + 1)).tolist()
         self._from_label_studio, self._frame = self._find_frame()
 
     @property
     def notes(self) -> Sequence[str]:
-        """Return what was left out or changed when the images were last read."""
-        return [*self._left_out.sentences(), *self._seen.sentences()]
+        """Return what was left out or changed when the images were last read, and how many have no box."""
+        counted = _describe_empty(self._without_boxes, len(self._images))
+        return [*self._left_out.sentences(), *self._seen.sentences(), *counted]
 
     def count_omissions(self) -> SourceCounts:
         """Return the objects that are used, those of other classes, and the images that are left out."""
@@ -332,6 +335,16 @@ class AnnotatedFolder(ImageCollection):
             rows[box_field] = annotations[annotation_field][has_area]
         rows["box"] = boxes[has_area]
         return Boxes(rows)
+
+
+def _describe_empty(empty: int, images: int) -> list[str]:
+    """Return the note on the images without a box, if there are any. It is a warning if they are the majority."""
+    if 2 * empty > images:
+        return [
+            f"Warning: {empty:,} of {images:,} images have no box, and so teach that nothing is in them. "
+            "If nobody has annotated them, as in an export of all frames of a video, remove them"
+        ]
+    return [f"Images without a box, which count as background: {empty:,} of {images:,}"] if empty else []
 
 
 @lru_cache(MAX_HEADERS)

@@ -7,7 +7,7 @@ the classes (`own_classes`), or the task has its own, which are matched by name 
 file names none. An *object* is one annotated box. `remarks` collect what an import leaves out, for its closing notes.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final
 
@@ -39,16 +39,21 @@ def own_classes(
     Raises:
         DataFileInvalid: two categories of different groups have the same name.
     """
-    # The supercategories. A category that is its own supercategory does not make it one.
-    groups = {category.group for category in categories if category.group != category.name}
+    # The members of each supercategory. Roboflow's project is one, and may have a member with its own name.
+    members = defaultdict[str | None, set[Category]](set)
+    for category in categories:
+        members[category.group].add(category)
     numbers = np.full(len(categories), -1, np.int32)
     classes: dict[str, Category] = {}
+    skipped = []
     for place, category in enumerate(categories):
-        is_group = category.name in groups or category.name.strip("_").lower() in NOTHING
+        # A category that is its own supercategory does not make it one.
+        has_members = bool(members[category.name] - {category})
+        is_group = has_members or category.name.strip("_").lower() in NOTHING
         # Such a category is skipped only if it has no objects and its file has supercategories. Pascal VOC and YOLO
         # have none, so all their classes stay.
         if not used[place] and category.group is not None and is_group:
-            remarks.add(NO_CLASS, category.name)
+            skipped.append(category.name)
             continue
         first = classes.setdefault(category.name, category)
         if first.group != category.group:
@@ -57,6 +62,9 @@ def own_classes(
                 "expected different names"
             )
         numbers[place] = list(classes).index(category.name)
+    for name in skipped:
+        if name not in classes:  # otherwise the note would seem to be about that class
+            remarks.add(NO_CLASS, name)
     return tuple(classes), numbers
 
 
