@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 from edgetrain.cli.advice import completed
 from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.printable import printable, printable_json
 
@@ -62,14 +63,14 @@ def emit(document: "BaseModel | dict[str, Any]") -> None:
 
 def emit_line(document: dict[str, Any]) -> None:
     """Print one of several JSON documents on a single line."""
-    sys.stdout.write(printable_json(json.dumps(document, ensure_ascii=False)) + "\n")
+    sys.stdout.write(printable_json(with_addresses(json.dumps(document, ensure_ascii=False))) + "\n")
     sys.stdout.flush()
 
 
 def as_json(document: "BaseModel | dict[str, Any]") -> str:
     """Format a document for standard output or a file."""
     plain = document if isinstance(document, dict) else document.model_dump(mode="json")
-    return printable_json(json.dumps(plain, indent=2, ensure_ascii=False)) + "\n"
+    return printable_json(with_addresses(json.dumps(plain, indent=2, ensure_ascii=False))) + "\n"
 
 
 def result(text: str) -> None:

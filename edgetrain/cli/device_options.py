@@ -14,6 +14,7 @@ import typer
 
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.clients.device.home import FOLDER_VARIABLE
+from edgetrain.common.text.paths import parse_place
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
@@ -120,19 +121,19 @@ class Permissions(NamedTuple):
     sources: str | None
 
 
-def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str) -> tuple[Path, "Terms"]:
+def choose_terms(task: str, data: str | None, allowed: Permissions, option: str) -> tuple[Path | str, "Terms"]:
     """Turn the options into a device's *terms*: what its owner allows a run to do with the examples.
 
     The terms come either from single options, or from the file of `--policy`.
 
     Args:
         task: The name of the task to train.
-        data: The folder with the examples. A policy may name it instead.
+        data: The folder or the address with the examples. A policy may name it instead.
         allowed: The owner's options.
         option: The name of the command's option for `data`, for messages.
 
     Returns:
-        The folder with the examples, and the terms.
+        That folder or address, and the terms.
 
     Raises:
         UsageError: an option is invalid, the folder is missing, or a setting that belongs in the policy is given as an
@@ -143,6 +144,7 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
     from edgetrain.clients.device.terms import terms_of_options
 
     policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources = allowed
+    place = None if data is None else parse_place(data)
     # Each of `codes` has the hash of an allowed file, which is not executed here.
     codes = [identify_code(file_or_hash) for file_or_hash in allow_code or ()]
     # This call also validates the options. With a policy, its result is not used.
@@ -170,7 +172,7 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
             raise UsageError("--policy is given with --test-recent: expected test_recent in the policy")
         if sources is not None:
             raise UsageError("--policy is given with --sources: expected person_column in the policy")
-        return terms_of_policy(policy, task, data, no_metrics=no_metrics, option=option)
-    if data is None:
+        return terms_of_policy(policy, task, place, no_metrics=no_metrics, option=option)
+    if place is None:
         raise UsageError(f"{option} is missing: expected the folder with your examples")
-    return data, terms
+    return place, terms

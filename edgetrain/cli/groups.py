@@ -11,6 +11,7 @@ import copy
 import inspect
 import sys
 from collections.abc import Callable
+from contextlib import closing
 from functools import wraps
 from pathlib import Path
 from typing import Any, Final, Self
@@ -18,12 +19,15 @@ from typing import Any, Final, Self
 import typer
 from typer.core import TyperCommand, TyperGroup
 
-from edgetrain.cli import advice
+from edgetrain.cli import advice, console
 from edgetrain.cli.cloud import deployment
 from edgetrain.cli.layout import layout_of, print_parameters
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
-from edgetrain.cli.typed_options import list_typed, refuse_replaced
+from edgetrain.cli.typed_options import list_typed, refuse_replaced, restore_addresses
+from edgetrain.common.options import list_types
 from edgetrain.common.text.paths import from_home
+from edgetrain.sdk.arguments.addresses import takes_address, with_copies
+from edgetrain.sdk.data.s3_copies import S3Copies
 
 CONTEXT = {"help_option_names": ["-h", "--help"]}
 
@@ -74,7 +78,9 @@ class _AsTyped:
         words = [*args]  # the parser consumes its list
         rest: list[str] = super().parse_args(ctx, args)  # type: ignore[misc]
         if not ctx.resilient_parsing:  # the completion in a shell parses unfinished lines
-            refuse_replaced(ctx, list_typed(ctx, words))
+            typed = list_typed(ctx, words)
+            refuse_replaced(ctx, typed)
+            restore_addresses(ctx, typed)
         return rest
 
 
@@ -101,7 +107,7 @@ class Commands(typer.Typer):
     """Commands that get the options of `SHARED` by the names of their parameters.
 
     A parameter `deployment` receives the Python API of the cloud that `--cloud`, `--stack` and `--data-dir` choose.
-    `~` is expanded in all paths, because a shell does not in `--out=~/x`.
+    `~` is expanded in all paths, because a shell does not in `--out=~/x`. Data at `s3://` addresses are copied first.
     """
 
     def command[Command: Callable[..., Any]](
@@ -145,8 +151,10 @@ def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
         }
         if "deployment" in signature.parameters:
             values["deployment"] = deployment(**{name: values[name] for name in OF_DEPLOYMENT})
-        # The options that only chose the deployment are left out, unless the command declares them too.
-        return command(**{name: values[name] for name in signature.parameters})
+        with closing(S3Copies(console)) as copies:
+            values |= with_copies({name: values[name] for name in values if _is_copied(command, shown[name])}, copies)
+            # The options that only chose the deployment are left out, unless the command declares them too.
+            return command(**{name: values[name] for name in signature.parameters})
 
     shown: dict[str, inspect.Parameter] = {}
     for declared in signature.parameters.values():
@@ -157,6 +165,15 @@ def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
     # `wraps` has copied the original's annotations, which must match the new signature.
     run.__annotations__ = {name: parameter.annotation for name, parameter in shown.items()}
     return run
+
+
+def _is_copied(command: Callable[..., Any], parameter: inspect.Parameter) -> bool:
+    """Return whether a command gets a copy in place of an address.
+
+    The commands of sites and devices declare `data` as text, and get the address itself.
+    """
+    is_owners = parameter.name == "data" and Path not in list_types(parameter.annotation)
+    return takes_address(command.__name__, parameter.name) and not is_owners
 
 
 def _make_shared_parameter(name: str) -> inspect.Parameter:

@@ -5,6 +5,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.printable import printable
 
 
@@ -16,5 +17,5 @@ class PlainConsole(Console):
         super().__init__(highlight=False, markup=False, emoji=False, **settings)
 
     def render_str(self, text: str, **how: Any) -> Text:
-        """Convert a string to Rich's text, without control characters."""
-        return super().render_str(printable(text), **how)
+        """Convert a string to Rich's text, without control characters, and with addresses in place of their copies."""
+        return super().render_str(printable(with_addresses(text)), **how)

@@ -1,10 +1,13 @@
-"""Find all that a command line says for each parameter, of which Typer keeps only the last value."""
+"""Find all that a command line says for each parameter, of which Typer keeps only the last value, converted."""
 
 import copy
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
+from edgetrain.common.text.addresses import find_scheme
 from edgetrain.errors import UsageError
+from edgetrain.sdk.arguments.addresses import takes_address
 
 #: A parameter's name -> its values in the order of the line: texts as they were typed, and True or False for flags.
 type Typed = Mapping[str, Sequence[Any]]
@@ -36,3 +39,21 @@ def refuse_replaced(context: Any, typed: Typed) -> None:
         if is_replaced:
             also = "".join(f" (or {alias})" for alias in option.opts[1:])
             raise UsageError(f"{name}{also} is repeated with different values, but takes only one: expected it once")
+
+
+def restore_addresses(context: Any, typed: Typed) -> None:
+    """Give the parameters that are paths their addresses as these were typed, since `Path` has folded `s3://`.
+
+    Raises:
+        UsageError: such a parameter cannot be an address.
+    """
+    for parameter in context.command.params:
+        value = context.params.get(parameter.name)
+        paths = value if isinstance(value, list | tuple) else [value]
+        if parameter.name not in typed or not any(isinstance(path, Path) and find_scheme(path) for path in paths):
+            continue
+        if not takes_address(context.command.callback.__name__, parameter.name):
+            raise UsageError(f"{parameter.opts[0]} is an address: expected a local path, as only data are read from S3")
+        texts = typed[parameter.name][-len(paths) :]
+        restored = [text if find_scheme(text) else path for text, path in zip(texts, paths, strict=True)]
+        context.params[parameter.name] = restored if paths is value else restored[0]

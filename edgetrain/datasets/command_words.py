@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from edgetrain.common.options import flag
+from edgetrain.common.text.addresses import find_address, with_addresses
 from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.option_fields import OptionFields
 
@@ -21,7 +22,7 @@ def format_options(options: OptionFields, *, with_paths: bool = False) -> list[s
     Args:
         options: Options from a command or from Python, whose lists and dicts are written as a command takes them.
         with_paths: Whether paths are written out. Otherwise DIR or FILE stands for each, because the words are stored
-            with the data, and others need not learn the names of the user's folders.
+            with the data, and others need not learn the names of the user's folders. Addresses in S3 always are.
     """
     from edgetrain.inputs.registry import list_formats  # on use, because each start of the command imports this module
 
@@ -34,12 +35,14 @@ def format_options(options: OptionFields, *, with_paths: bool = False) -> list[s
         else:
             values = _list_values(name, value)
         for one in values:
-            words += _format_option(name, one)
+            words += _format_option(name, with_addresses(one) if isinstance(one, str) else one)
     return words
 
 
 def _format_path(given: Any, *, with_paths: bool) -> str:
     path = from_home(given)
+    if (address := find_address(path)) is not None:
+        return address
     if with_paths:
         return str(path)
     return "DIR" if path.is_dir() else "FILE"

@@ -58,6 +58,8 @@ class ListedObject:
     key: str
     tag: str
     size: int
+    #: When it was written, in seconds since 1970, if the store's listing says that.
+    written_at: float | None = None
 
 
 @dataclass(frozen=True)

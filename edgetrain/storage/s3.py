@@ -173,7 +173,8 @@ class S3ObjectStore:
 
     def listing(self, prefix: str) -> Iterator[ListedObject]:
         """Yield the objects under `prefix`, in order, each with its ETag."""
-        return (ListedObject(entry["Key"], entry["ETag"], entry["Size"]) for entry in self._entries(prefix))
+        for entry in self._entries(prefix):
+            yield ListedObject(entry["Key"], entry["ETag"], entry["Size"], entry["LastModified"].timestamp())
 
     def _entries(self, prefix: str) -> Iterator[Mapping[str, Any]]:
         with translated(f"s3://{self.bucket}/{prefix}"):

@@ -7,8 +7,7 @@ Every start of the command line imports this module, so the commands import most
 """
 
 import shlex
-from contextlib import suppress
-from pathlib import Path
+from contextlib import closing, suppress
 from typing import Annotated
 
 import typer
@@ -117,12 +116,12 @@ def forget_training(
 def train(
     *,
     data: Annotated[
-        Path | None,
+        str | None,
         typer.Option(
             "--data",
             metavar="DIR",
             help=(
-                "Folder with your examples: .npz files with arrays x and y, "
+                "Folder or `s3://` prefix with your examples: .npz files with arrays x and y, "
                 "tables or logs with the task's columns, images or sound in one folder per class, images with boxes, "
                 "or whatever a trainer's own `read` takes. "
                 "They stay on this machine."
@@ -157,20 +156,25 @@ def train(
     """Take part in a federation: train its model on your own examples, which stay on this machine."""
     from edgetrain.clients.device.http import UrllibHttp
     from edgetrain.clients.device.starting import open_participant
+    from edgetrain.sdk.data.s3_copies import S3Copies
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")
     # The terms are what the device's owner allows a run to do with the examples. They come from the single options or
     # from the policy's file, which may also name the folder in place of `--data`.
     permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources)
-    data, terms = choose_terms(task, data, permissions, "--data")
+    place, terms = choose_terms(task, data, permissions, "--data")
+    copies = S3Copies(console)
+    examples = copies.follow(place, is_examples=True)
     with (
         signals_interrupt(),
         suppress(KeyboardInterrupt),  # a device may leave at any time: the round continues without it
+        closing(copies),
+        copies.kept_current(every),
         open_participant(
             choose_folder(folder),
             task,
-            data,
+            examples,
             api=api,
             only_when=only_when or (),
             cores=cores,

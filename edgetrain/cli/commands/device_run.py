@@ -184,7 +184,7 @@ def run(
         ),
     ] = False,
     examples: Annotated[
-        Path | None,
+        str | None,
         typer.Option(
             metavar="DIR",
             help="The labelled examples for --personal, on a device that takes no part in runs.",
@@ -192,7 +192,7 @@ def run(
         ),
     ] = None,
     data: Annotated[
-        Path | None,
+        str | None,
         typer.Option(
             "--train",
             metavar="DIR",
@@ -231,8 +231,11 @@ def run(
         open_device,
         open_training,
     )
+    from edgetrain.common.text.addresses import is_in_s3
     from edgetrain.common.text.durations import parse_duration
+    from edgetrain.common.text.paths import parse_place
     from edgetrain.inputs.tables.reading import Reading
+    from edgetrain.sdk.data.s3_copies import S3Copies
 
     if delegate is not None and model is None:
         raise UsageError(
@@ -251,6 +254,10 @@ def run(
     excluded = [home]  # the device's own files are no input, even if they are in a watched folder
     if keep is not None:
         excluded.append(keep.expanduser())
+    copies = S3Copies(console)
+    camera, input_ = (
+        str(copies.follow(text, is_examples=False)) if text and is_in_s3(text) else text for text in (camera, input_)
+    )
     source = choose_source(
         camera=camera,
         input_=input_,
@@ -279,6 +286,7 @@ def run(
                 "and two such counts reveal what was added between them: add --resume"
             )
     with ExitStack() as opened:
+        opened.callback(copies.close)
         take_part = None
         trained_on = None
         personal_options = None
@@ -290,7 +298,8 @@ def run(
         elif source is not None and source.ends_by_itself and not once:
             raise UsageError("--input is a file, whose end would end the training at once: add --once, or use a folder")
         else:
-            trained_on = choose_terms(task, data, allowed, "--train")
+            place, terms = choose_terms(task, data, allowed, "--train")
+            trained_on = copies.follow(place, is_examples=True), terms
             training = open_training(
                 home,
                 *trained_on,
@@ -306,10 +315,12 @@ def run(
             )
             take_part = opened.enter_context(training)
         if personal:
+            given = None if examples is None else copies.follow(parse_place(examples), is_examples=True)
             personal_options = choose_personal_options(
-                home, task, trained_on, examples, only_when=only_when or (), cores=cores, every=every
+                home, task, trained_on, given, only_when=only_when or (), cores=cores, every=every
             )
         with (
+            copies.kept_current(every),
             open_device(
                 home,
                 task,

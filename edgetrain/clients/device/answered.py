@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.text.addresses import with_addresses
 
 #: The file is rewritten once its outdated lines outnumber its current ones by this many.
 SPARE_LINES: Final = 1_000
@@ -36,8 +37,9 @@ class Answered:
 
     def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
         """Keep the progress of the `watched` folder in the task's folder `own`. Nothing is read before `load`."""
-        # Each watched folder has its own file, which is named by a hash of the folder's path.
-        self._file = own / f"answered-{hashlib.sha256(os.fsencode(watched.resolve())).hexdigest()[:16]}.jsonl"
+        # Each watched folder has its own file, which is named by a hash of the folder's path, or of its address in S3.
+        place = with_addresses(str(watched.resolve()))
+        self._file = own / f"answered-{hashlib.sha256(os.fsencode(place)).hexdigest()[:16]}.jsonl"
         self._watched = watched
         self._disk = disk
         self._say = say

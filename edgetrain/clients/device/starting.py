@@ -50,6 +50,7 @@ from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
 from edgetrain.common.p256 import PrivateKey
+from edgetrain.common.text.addresses import find_address
 from edgetrain.contracts import SiteData
 from edgetrain.errors import DeviceBusy, UsageError
 from edgetrain.migrations.folders.devices import migrate_device
@@ -176,6 +177,8 @@ def choose_personal_options(
         )
     path, settings = found
     if not path.exists():
+        if (address := find_address(path)) is not None:
+            raise UsageError(f"this device last trained on {address}, of which it keeps no copy: give it as --examples")
         raise UsageError(f"{path} does not exist: expected the folder for your examples, which may still be empty")
     return PersonalOptions(path.absolute(), settings, only_when, cores, every or limits.DEVICE_POLL_SECONDS)
 

@@ -1,21 +1,27 @@
-"""Keep a folder equal to the objects under a prefix, so that the readers of files can read a site's data.
+"""Keep a folder equal to the objects under a prefix, so that the readers of files can read data in S3.
 
-A site's data may be in its owner's S3 bucket, but the readers in `edgetrain.datasets` need local files. So `places.py`
-calls `mirror` whenever the site opens a task's data. Only what has changed since the last call is downloaded.
+The readers in `edgetrain.datasets` need local files. So `places.py` calls `mirror` whenever a site opens a task's data,
+and `sdk/data/s3_copies.py` copies what commands, programs and devices name.
+Only what has changed since the last call is downloaded.
 
 An object's *tag* is a value from the store's listing that changes with its content. A *name* is a file's path relative
-to the folder. The *record* is a JSON file in the folder, which maps the name of each copied file to its tag.
+to the folder. The *record* is a JSON file, which maps the name of each copied file to its tag.
 """
 
 import hashlib
 import json
+import os
 import shutil
-from collections.abc import Mapping
+import threading
+import zlib
+from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from itertools import islice, takewhile
 from pathlib import Path, PurePosixPath
 from typing import Final
 
 from edgetrain import limits
+from edgetrain.common.reporter import Counter
 from edgetrain.errors import DataFileInvalid, ObjectNotFound, TransientError
 from edgetrain.storage.base import ListedObject, ObjectStore
 
@@ -27,6 +33,8 @@ COPIES: Final = 8
 BLOCK: Final = 4096
 #: The longest name of a file or folder that common file systems allow.
 MAX_NAME_BYTES: Final = 255
+#: How the empty objects end with which Hadoop and EMR mark a folder.
+FOLDER_MARK: Final = "_$folder$"
 
 
 def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
@@ -35,15 +43,27 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
     `prefix` is a folder, with or without its `/`, or one object.
     Returns a SHA-256 over the objects' keys and tags, which changes whenever the data do.
 
-    Raises:
-        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk, or the folder has
-            files but no record, and so is not a mirror. No file was changed.
-        TransientError: an object changed while it was copied.
+    Raises as `data_objects` and `copy_objects` do.
     """
     objects = data_objects(store, prefix)
-    copied = _recorded(folder)
-    present = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
-    present.pop(RECORD, None)
+    copy_objects(store, objects, folder, folder)
+    return hashlib.sha256(json.dumps([[listed.key, listed.tag] for listed in objects.values()]).encode()).hexdigest()
+
+
+def copy_objects(
+    store: ObjectStore, objects: Mapping[str, ListedObject], folder: Path, own: Path, count: Counter | None = None
+) -> None:
+    """Give `folder` exactly these objects, by their names. A file is replaced in one step, so others may read meanwhile.
+
+    The record and unfinished files are in `own`, which is the folder or one above it. `count` gets the progress.
+
+    Raises:
+        DataFileInvalid: the objects do not fit on the disk, or `own` has files but no record, and so is not a mirror.
+            No file was changed then. Or the disk does not tell two names apart.
+        TransientError: an object changed while it was copied.
+    """
+    copied = _recorded(own)
+    present = _list_sizes(folder)
     # A file is kept if it was copied with the tag that its object has now, and still has the object's size. A tag
     # changes with the object's content.
     kept = {
@@ -51,43 +71,69 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
         for name, listed in objects.items()
         if (copied.get(name), present.get(name)) == (listed.tag, listed.size)
     }
-    # A changed object is in both: its old file is deleted, and the new one is copied.
+    # A changed object is in both.
     stale = present.keys() - kept.keys()
     missing = [name for name in objects if name not in kept]
-    folder.mkdir(parents=True, exist_ok=True)
-    room = shutil.disk_usage(folder).free + sum(_on_disk(present[name]) for name in stale)
+    own.mkdir(parents=True, exist_ok=True)
+    room = shutil.disk_usage(own).free + sum(_on_disk(present[name]) for name in stale)
     if (needed := sum(_on_disk(objects[name].size) for name in missing)) > room:
         raise DataFileInvalid(
-            f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, "
-            f"and {room // limits.MIB:,} MB are free: expected a larger disk, or a prefix with only the task's files"
+            f"the objects need {-(-needed // limits.MIB):,} MB more on the disk, "
+            f"and {room // limits.MIB:,} MB are free: expected a prefix with only the task's files, "
+            "or a larger disk for the copy (TMPDIR, or disk_mb for a site in an AWS account)"
         )
     # The record never names a file that is being replaced, so the next call repeats an interrupted copy.
-    _record(folder, kept)
-    _delete(folder, stale)
+    _record(own, kept)
+    folder.mkdir(parents=True, exist_ok=True)
+    _delete(folder, stale - objects.keys())
     pool = ThreadPoolExecutor(COPIES, thread_name_prefix="mirror")
+    has_ended = threading.Event()
+
+    def copy(name: str) -> str:
+        # After an error or Ctrl-C, nobody waits for the rest of a large object.
+        pieces = takewhile(lambda _: not has_ended.is_set(), store.pieces(objects[name].key))
+        return _write(objects[name], pieces, folder / name, own)
+
     try:
-        for name in pool.map(lambda name: _copy(store, objects[name], folder, name), missing):
-            kept[name] = objects[name].tag
+        copies = pool.map(copy, missing, buffersize=8 * COPIES)
+        for name, tag in zip(missing, copies, strict=True):
+            kept[name] = tag
+            if count is not None:
+                count(len(kept), len(objects))
     finally:
         # After an error, start no further copies, and record those whose results have arrived.
+        has_ended.set()
         pool.shutdown(cancel_futures=True)
-        _record(folder, kept)
-    return hashlib.sha256(json.dumps([[listed.key, listed.tag] for listed in objects.values()]).encode()).hexdigest()
+        _record(own, kept)
+    # The usual disks of macOS take `A.csv` and `a.csv` for one file.
+    if missing and len(_list_sizes(folder)) < len(objects):
+        raise DataFileInvalid(
+            "some keys differ only in letter case or in the form of an accent, "
+            "which this disk does not tell apart: rename one of each pair"
+        )
 
 
 def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
     """Return the objects under `prefix` by the names of their files.
 
-    Keys that end in `/` are the folders that S3's console creates, and are left out.
+    Objects that only mark a folder are left out: those that end in `/`, as S3's console creates them, and empty ones
+    with a folder's name or with `FOLDER_MARK`.
 
     Raises:
         DataFileInvalid: a key cannot be a file's path inside the mirror.
     """
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
-    found = [listed for listed in store.listing(prefix) if not listed.key.endswith("/")]
-    objects = {listed.key.removeprefix(below): listed for listed in found if listed.key.startswith(below)}
-    # If nothing is below the prefix, it may be the key of a single object.
-    objects = objects or {prefix.rpartition("/")[2]: listed for listed in found if listed.key == prefix}
+    found = {listed.key.removeprefix(below): listed for listed in store.listing(below)}
+    folders = {name[:at] for name in found for at, letter in enumerate(name) if letter == "/"}
+    objects = {
+        name: listed
+        for name, listed in found.items()
+        if not listed.key.endswith("/") and (listed.size or not (name in folders or name.endswith(FOLDER_MARK)))
+    }
+    # If nothing is below the prefix, it may be the key of a single object, which is listed before all longer keys.
+    if not objects and prefix != below:
+        first = islice(store.listing(prefix), 1)
+        objects = {prefix.rpartition("/")[2]: listed for listed in first if listed.key == prefix}
     for name, listed in objects.items():
         parts = name.split("/")
         if name == RECORD or any(
@@ -103,6 +149,13 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
                 f"a folder of the key {listed.key!r} is also the key of an object: rename one of them"
             )
     return objects
+
+
+def _list_sizes(folder: Path) -> dict[str, int]:
+    """Return the size of each file below a folder by its name, without the record."""
+    sizes = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
+    sizes.pop(RECORD, None)
+    return sizes
 
 
 def _recorded(folder: Path) -> dict[str, str]:
@@ -133,17 +186,26 @@ def _delete(folder: Path, names: set[str]) -> None:
             path.rmdir()
 
 
-def _copy(store: ObjectStore, listed: ListedObject, folder: Path, name: str) -> str:
-    """Copy an object, and return the name of its file."""
+def _write(listed: ListedObject, pieces: Iterable[bytes], target: Path, own: Path) -> str:
+    """Write the file of an object, and return its tag."""
+    unfinished = own / f"{RECORD}.{threading.get_ident()}"
     try:
-        body = store.get(listed.key)
+        with unfinished.open("wb") as file:
+            file.writelines(pieces)
+        if unfinished.stat().st_size != listed.size:
+            raise TransientError(f"{listed.key} changed while the data were copied")
+        if listed.written_at is not None:
+            # A device recognises a file by its time and its size, also after a new start. S3 has only whole seconds,
+            # in which an object may be replaced, so the tag gives the fraction.
+            written_ns = int(listed.written_at) * 10**9 + zlib.crc32(listed.tag.encode()) % 10**9
+            os.utime(unfinished, ns=(written_ns, written_ns))
+        target.parent.mkdir(parents=True, exist_ok=True)
+        unfinished.replace(target)
     except ObjectNotFound as error:
         raise TransientError(f"{listed.key} was deleted while the data were copied") from error
-    if len(body) != listed.size:
-        raise TransientError(f"{listed.key} changed while the data were copied")
-    (folder / name).parent.mkdir(parents=True, exist_ok=True)
-    (folder / name).write_bytes(body)
-    return name
+    finally:
+        unfinished.unlink(missing_ok=True)
+    return listed.tag
 
 
 def _on_disk(size: int) -> int:

@@ -38,18 +38,28 @@ FOR_THE_ROLE: Final = Remedies(
         "the key has to be enabled, and its own policy has to allow kms:Decrypt to this role or to the account"
     ),
 )
+#: The remedies for a person or a server that reads with its own AWS credentials.
+FOR_THE_USER: Final = Remedies(
+    bucket=(
+        "expected an existing bucket, and credentials with s3:ListBucket and s3:GetObject for it; "
+        "AWS_PROFILE chooses other credentials, and AWS_ENDPOINT_URL_S3 another server"
+    ),
+    key="expected an enabled KMS key with which you may decrypt (kms:Decrypt)",
+)
+#: The remedy for objects in Glacier, or in an archive of Intelligent-Tiering.
+FOR_ARCHIVED: Final = "restore the archived objects with `aws s3api restore-object`, or name a prefix without them"
 
 
 @contextmanager
-def explained(rules: TaskPolicy, remedies: Remedies) -> Iterator[None]:
-    """Turn AWS's refusal to read a task's data into `DataFileInvalid`, with its cause and the remedy."""
+def explained(address: str | None, remedies: Remedies) -> Iterator[None]:
+    """Turn AWS's refusal to read the data at an address into `DataFileInvalid`, with its cause and the remedy."""
     try:
         yield
     except ClientError as error:
         remedy = remedies.key if is_about_key(error) else remedies.bucket
-        raise DataFileInvalid(
-            f"{rules.data} cannot be read ({code_of(error)}: {message_of(error)}): {remedy}"
-        ) from error
+        if code_of(error) == "InvalidObjectState":
+            remedy = FOR_ARCHIVED
+        raise DataFileInvalid(f"{address} cannot be read ({code_of(error)}: {message_of(error)}): {remedy}") from error
 
 
 def in_buckets(bucket_of: Callable[[str], ObjectStore], copies: Path, remedies: Remedies = FOR_THE_ROLE) -> OpenData:
@@ -61,7 +71,7 @@ def in_buckets(bucket_of: Callable[[str], ObjectStore], copies: Path, remedies: 
     def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
         # `in_s3` is None if `data` is not an S3 URL. This function is meant only for policies whose data are in S3.
         bucket, prefix = rules.in_s3 or ("", "")
-        with explained(rules, remedies):
+        with explained(rules.data, remedies):
             return copies / task, mirror(bucket_of(bucket), prefix, copies / task)
 
     return open_data

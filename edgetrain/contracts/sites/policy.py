@@ -150,17 +150,16 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _fits_its_place(self) -> Self:
-        # A site in an AWS account reads from S3, and needs the values of its invitation. Any other reads a folder.
+        # A site in an AWS account reads from S3, and needs the values of its invitation. Any other may read a folder.
         for name, task in self.tasks.items():
             if self.account is not None and task.in_s3 is None:
                 raise ValueError(
                     f"tasks.{name}.data is {task.data!r}: expected s3://BUCKET/PREFIX/ without * ? "
                     "$, because the site is in an AWS account"
                 )
-            if self.account is None and "://" in (task.data or ""):
+            if task.in_s3 is None and "://" in (task.data or ""):
                 raise ValueError(
-                    f"tasks.{name}.data is {task.data!r}: "
-                    "expected a folder, because a site without an account is a server"
+                    f"tasks.{name}.data is {task.data!r}: expected a folder, or s3://BUCKET/PREFIX/ without * ? $"
                 )
         if self.account is None:
             for name in OF_STACKS:

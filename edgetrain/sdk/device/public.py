@@ -38,9 +38,11 @@ from edgetrain.clients.device.starting import (
 from edgetrain.clients.device.terms import Terms, terms_of_options
 from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.common.reporter import Reporter, choose_reporter
-from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.addresses import find_address
+from edgetrain.common.text.paths import from_home, parse_place
 from edgetrain.errors import ApiUnavailable, DeviceBusy, UsageError
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.data.s3_copies import S3Copies
 from edgetrain.sdk.device.adding import ExampleFolder
 from edgetrain.sdk.device.answering import answer_or_fall_back, answer_personally, answer_rows
 from edgetrain.sdk.device.versions import Versions
@@ -116,7 +118,10 @@ class Device:
         self._threads = WatchedThreads()
         self._is_closed = False
         self._examples = ExampleFolder()
-        data, terms = _choose_terms(task, train, policy, sources, share_counts=share_counts)
+        place, terms = _choose_terms(task, train, policy, sources, share_counts=share_counts)
+        copies = S3Copies(choose_reporter(progress))
+        data = None if place is None else copies.follow(place, is_examples=True)
+        given = None if examples is None else copies.follow(parse_place(examples), is_examples=True)
         # The folder to which `add` writes, and the settings with which its files are read.
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
         self._personal = PersonalStore(self._own, Disk(), self._say)
@@ -124,11 +129,10 @@ class Device:
         for_personal = None
         if data is not None:
             _create_folder(data, "train")
-        elif examples is not None:
-            _create_folder(from_home(examples), "examples")
+        elif given is not None:
+            _create_folder(given, "examples")
         if personal:
             training = None if data is None else (data, terms)
-            given = None if examples is None else from_home(examples)
             for_personal = choose_personal_options(self._home, task, training, given, every=every)
             self._trained_on = for_personal.data.resolve(), for_personal.settings
         # `start` is called whenever this object tries to take the task over. `send="none"` keeps all images on the
@@ -148,6 +152,8 @@ class Device:
         self._versions = Versions(self._own, start, Pauses.choose(every), self._say)
         # If a part fails to start, the earlier ones are closed. Otherwise `pop_all` leaves them open until `close`.
         with ExitStack() as opened:
+            opened.callback(copies.close)
+            opened.enter_context(copies.kept_current(every))
             opened.callback(self._versions.close)
             if updates:
                 self._start_updates(share_counts=share_counts, personal=personal)
@@ -238,6 +244,8 @@ class Device:
         claimed = self._trained_on or read_claimed_data(self._home / "training" / self._task)
         if claimed is None:
             raise UsageError(f'this device has no folder for examples of task {self._task}: expected train="FOLDER"')
+        if (address := find_address(claimed[0])) is not None:
+            raise UsageError(f"this device's examples are in {address}, which it only reads: upload the new ones there")
         return self._examples.add(*claimed, None if running is None else running.predictor, rows, labels)
 
     def close(self) -> None:
@@ -331,9 +339,9 @@ def _create_folder(folder: Path, argument: str) -> None:
 
 def _choose_terms(
     task: str, train: str | Path | None, policy: str | Path | None, sources: str | None, *, share_counts: bool
-) -> tuple[Path | None, Terms]:
-    """Return the folder to train on, if there is one, and what the owner allows."""
-    data = None if train is None else from_home(train)
+) -> tuple[Path | str | None, Terms]:
+    """Return the folder or the address to train on, if there is one, and what the owner allows."""
+    data = None if train is None else parse_place(train)
     if sources is not None and (data is None or policy is not None):
         raise UsageError("sources is for training without a policy: give train, or write person_column in the policy")
     if policy is None:

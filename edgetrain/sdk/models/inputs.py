@@ -15,6 +15,7 @@ from typing import Any
 
 import numpy as np
 
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import PREDICTING, READING
@@ -171,7 +172,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     _check_options(encoder, read, options)
     # Images are decoded later, one at a time, so their part has only the paths.
     if all(map(is_image_file, files)):
-        return Parts([Part(files, [*map(str, files)])], notes)
+        return Parts([Part(files, [with_addresses(str(file)) for file in files])], notes)
     if {Recordings, np.ndarray} <= {*map(type, read)}:
         raise UsageError("the files are both recordings and arrays, which have no times: predict them separately")
     remarks = Remarks()

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.site.policy_file import read_policy
-from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.paths import parse_place
 from edgetrain.errors import SiteInvalid
 from edgetrain.sdk.sites.homes import PRIVATE, Server
 
@@ -37,9 +37,9 @@ def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Ter
 
 
 def terms_of_policy(
-    file: Path, task: str, data: Path | None, *, no_metrics: bool = False, option: str = "--data"
-) -> tuple[Path, Terms]:
-    """Return the folder with a task's examples, and the terms that a policy gives the task.
+    file: Path, task: str, data: Path | str | None, *, no_metrics: bool = False, option: str = "--data"
+) -> tuple[Path | str, Terms]:
+    """Return the folder or the address with a task's examples, and the terms that a policy gives the task.
 
     The folder comes from the policy, or is `data`, the value of the command's `option`. If both name one, they must
     agree. `no_metrics` is as in `read_device_terms`.
@@ -56,11 +56,16 @@ def terms_of_policy(
         raise SiteInvalid(
             f'{file} has test_by = "position", and a device holds out examples by their content: remove it'
         )
-    # `from_home` expands `~`. A relative path starts at the policy's folder.
-    in_policy = None if rules.data is None else beside / from_home(rules.data)
+    in_policy = None if rules.data is None else parse_place(rules.data)
+    if isinstance(in_policy, Path):  # a relative path starts at the policy's folder
+        in_policy = beside / in_policy
     folder = in_policy or data
-    if folder is None or (data is not None and data.resolve() != folder.resolve()):
+    if folder is None or (data is not None and _resolve(data) != _resolve(folder)):
         raise SiteInvalid(
             f"expected the folder with the examples either as {option}, or as tasks.{task}.data in {file}"
         )
     return folder, terms
+
+
+def _resolve(place: Path | str) -> Path | str:
+    return place.resolve() if isinstance(place, Path) else place.removesuffix("/")

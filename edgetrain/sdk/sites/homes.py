@@ -6,16 +6,18 @@ of its audit log. The *policy* is the owner's file that says what the site may d
 """
 
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cached_property
 from pathlib import Path
 from typing import Final, Protocol
 
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.mirror import mirror
 from edgetrain.clients.site.places import OpenData, in_folders
-from edgetrain.contracts import Asked, SitePolicy, SiteStep
+from edgetrain.contracts import Asked, SitePolicy, SiteStep, TaskPolicy
 from edgetrain.migrations.folders.sites import check_site_format
+from edgetrain.sdk.data.s3_copies import S3Copies
 from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.folder import DurableFolder
 
@@ -79,5 +81,17 @@ class Server:
 
     @contextmanager
     def data(self) -> Iterator[OpenData]:
-        """Yield a function that finds each task's folder; nothing is copied. Relative paths begin at `beside`."""
-        yield in_folders(self._beside)
+        """Yield a function that finds each task's folder, or brings a copy of its objects in S3 up to date.
+
+        Relative paths begin at `beside`. The copies are deleted afterwards.
+        """
+        with closing(S3Copies()) as copies:
+
+            def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
+                if rules.in_s3 is None:
+                    return in_folders(self._beside)(task, rules)
+                bucket, prefix = rules.in_s3
+                with copies.explained(rules.data or ""):
+                    return copies.folder / task, mirror(copies.open_bucket(bucket), prefix, copies.folder / task)
+
+            yield open_data

@@ -12,10 +12,9 @@ import json
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import cached_property
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 from edgetrain.clients.device.identity import is_on_this_machine
@@ -29,6 +28,7 @@ from edgetrain.migrations.folders.sites import check_site_format
 from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection, poll_interval
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import stack_outputs
+from edgetrain.sdk.data.s3_copies import S3Copies
 from edgetrain.sdk.sites.data_keys import check_keys
 from edgetrain.server.state.causes import failure_of
 from edgetrain.storage.base import ObjectStore, read_record
@@ -138,11 +138,11 @@ class InAccount:
                 "because the check reads the data on this machine"
             ),
         )
-        with TemporaryDirectory(prefix="edgetrain-site-") as copies:
-            copied = in_buckets(lambda bucket: S3ObjectStore(s3, bucket), Path(copies), remedies)
+        with closing(S3Copies()) as copies:
+            copied = in_buckets(lambda bucket: S3ObjectStore(s3, bucket), copies.folder, remedies)
 
             def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
-                with explained(rules, remedies):
+                with explained(rules.data, remedies):
                     self._check_region(s3, rules)
                     check_keys(self.connection, self._policy, rules)
                 return copied(task, rules)

@@ -3,7 +3,7 @@
 Edgetrain's messages are written once, for the command line: "give --rounds 5". A Python user should read `rounds=5`
 instead (ADR 28). The decorator `word_for_python` marks the API's boundary. While a decorated call runs, its notes are
 reworded, and so are its error and the sentences in its result. `rewording.py` changes the text, with the words of
-`vocabulary.py`.
+`vocabulary.py`. The same wrapper copies the data at `s3://` addresses, and names the copies by these.
 
 A *program* here is a user's Python code, as opposed to Edgetrain's command line. *Advice* is the part of a message that
 names an option or a command. A *document* is a pydantic model that the API returns.
@@ -20,8 +20,10 @@ from typing import Any, Final, cast
 from pydantic import BaseModel
 
 from edgetrain.common.entrances import REWORDING, is_command_running
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import EdgetrainError
+from edgetrain.sdk.arguments.addresses import call_with_copies
 from edgetrain.sdk.wording.rewording import reword
 from edgetrain.sdk.wording.vocabulary import Role, choose_vocabulary
 
@@ -63,7 +65,8 @@ def _wrap(function: Callable[..., Any], role: Role) -> Callable[..., Any]:
             return function(*unnamed, **named)
         call = _Call(function, role, (unnamed, named))
         with call.enter():
-            result = function(*unnamed, **named)
+            # A site's `data` is written into its policy, and stays an address.
+            result = function(*unnamed, **named) if role == "site" else call_with_copies(function, unnamed, named)
         return call.reword_result(result)
 
     setattr(call_from_python, MARK, True)
@@ -101,6 +104,7 @@ class _Call:
 
         A message that begins with a line break is a listing, such as a task's file, and stays as it is.
         """
+        text = with_addresses(text)
         if not _may_advise(text) or text.startswith("\n"):
             return text
         words = choose_vocabulary(self.role, inspect.signature(self.function).parameters)

@@ -28,7 +28,10 @@ def test_every_option_of_every_command_is_refused_by_name_unless_it_may_repeat()
         assert type(command).parse_args is type(COMMANDS["edgetrain"]).parse_args
         for option in (one for one in command.params if one.param_type_name == "option"):
             first, last = option.opts[0], option.opts[-1]
-            check(command, *([first, last] if option.is_flag else [first, "1", f"{last}=1" if last[1] == "-" else f"{last}1"]))
+            check(
+                command,
+                *([first, last] if option.is_flag else [first, "1", f"{last}=1" if last[1] == "-" else f"{last}1"]),
+            )
             different = [first, *option.secondary_opts] if option.is_flag else [first, "1", last, "2"]
             if option.multiple or len(different) == 1:
                 check(command, *different)
@@ -44,7 +47,7 @@ def test_every_option_of_every_command_is_refused_by_name_unless_it_may_repeat()
     [
         ("simulate --rounds 1 --rounds=2", "--rounds is repeated with different values, but takes only one"),
         ("simulate --rounds 1 --rounds 2 --rounds 1", "--rounds is repeated"),
-        ("data import --csv a --tables b", "--csv (or --tables) is repeated"),
+        ("simulate --csv a --tables b", "--csv (or --tables) is repeated"),
         ("up --no-coco --coco", "--coco and --no-coco cannot be combined"),
         ("predict model rows.csv --no-header --header", "--header and --no-header cannot be combined"),
         ("demo --out a --out b", "--out is repeated"),

@@ -7,38 +7,30 @@ changes.
 A *trainer* is a user's own training code, which a task brings in place of a Keras model.
 """
 
-import fcntl
 import os
 import re
-import secrets
 import shutil
 import tempfile
-import weakref
 from collections.abc import Callable, Collection, Iterable
-from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from edgetrain.common.locked_folder import RANDOM_PART, LockedFolder
+
 PREFIX: Final = "edgetrain-trainer-"
-NAME: Final = f"{PREFIX}[0-9a-f]{{32}}"
 #: Matches such a folder's path in a message.
-IN_TEXT: Final = re.compile(rf"[^\s'\"]*/{NAME}/?")
+IN_TEXT: Final = re.compile(rf"[^\s'\"]*/{PREFIX}{RANDOM_PART}/?")
 #: The time of every complete copy, in nanoseconds: the year 2001. Writing to a file changes it.
 COPIED_AT: Final = 10**18
 
 
-class OwnFolder:
-    """A new folder in `parent`, by default in the temporary directory. It is removed with this object.
-
-    It is locked until then. Each new `OwnFolder` removes the unlocked ones in its parent, which killed processes left.
-    """
+class OwnFolder(LockedFolder):
+    """A new folder in `parent`, by default in the temporary directory. It is removed with this object."""
 
     def __init__(self, parent: Path | None) -> None:
         parent = Path(parent or tempfile.gettempdir()).resolve()
         parent.mkdir(parents=True, exist_ok=True)
-        _remove_abandoned(parent)
-        self.path, handle = _new_folder(parent)
-        weakref.finalize(self, _remove, self.path, handle, os.getpid())
+        super().__init__(parent, PREFIX)
 
     def fill(self, names: Collection[str], content: Callable[[str], Iterable[bytes]]) -> None:
         """Give the folder exactly these files: write those that are missing or were changed, and remove all others.
@@ -72,40 +64,3 @@ class OwnFolder:
                 yield name
             else:
                 path.unlink()
-
-
-def _new_folder(parent: Path) -> tuple[Path, int]:
-    """Create a folder, and return it with the handle that locks it.
-
-    Until it is locked, another process may take it for abandoned and remove it. In that case another one is created.
-    """
-    while True:
-        path = parent / f"{PREFIX}{secrets.token_hex(16)}"
-        path.mkdir(mode=0o700)
-        with suppress(FileNotFoundError):
-            handle = os.open(path, os.O_RDONLY)
-            # This waits while `_remove_abandoned` in another process holds its exclusive lock. The folder is then gone.
-            fcntl.flock(handle, fcntl.LOCK_SH)
-            if path.exists():
-                return path, handle
-            os.close(handle)
-
-
-def _remove_abandoned(parent: Path) -> None:
-    """Remove the folders that no process has locked. A lock ends with its process, even if that is killed."""
-    for path in parent.glob(f"{PREFIX}*"):
-        if re.fullmatch(NAME, path.name):
-            with suppress(OSError):  # it is in use, is another user's, or was just removed
-                handle = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-                try:
-                    fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                    shutil.rmtree(path)
-                finally:
-                    os.close(handle)
-
-
-def _remove(path: Path, handle: int, owner: int) -> None:
-    """Release the lock's handle, and remove the folder if this is the process `owner`, which created it."""
-    if os.getpid() == owner:  # and not a fork of it, such as a data loader's worker
-        shutil.rmtree(path, ignore_errors=True)
-    os.close(handle)
