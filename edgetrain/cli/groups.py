@@ -152,7 +152,7 @@ def _add_shared_options(command: Callable[..., Any]) -> Callable[..., Any]:
         if "deployment" in signature.parameters:
             values["deployment"] = deployment(**{name: values[name] for name in OF_DEPLOYMENT})
         with closing(S3Copies(console)) as copies:
-            values |= with_copies({name: values[name] for name in values if _is_copied(command, shown[name])}, copies)
+            values |= with_copies({name: values[name] for name in options if _is_copied(command, shown[name])}, copies)
             # The options that only chose the deployment are left out, unless the command declares them too.
             return command(**{name: values[name] for name in signature.parameters})
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from edgetrain.clients.shared.rules import choose_metrics_noise
+from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.folders import files_below
 from edgetrain.contracts import SiteOrder, SitePolicy
 from edgetrain.errors import WorkRefused
@@ -77,9 +78,9 @@ def find_last_change(place: Path, files: Iterable[Path]) -> float:
 
 def hash_versions(versions: Versions) -> str:
     """Return a SHA-256 that changes when a file is added, changed or deleted."""
-    return hashlib.sha256(
-        repr(sorted((str(path), *version) for path, version in versions.items())).encode()
-    ).hexdigest()
+    # A copy from S3 has another path after each start, but the same address.
+    named = sorted((with_addresses(str(path)), *version) for path, version in versions.items())
+    return hashlib.sha256(repr(named).encode()).hexdigest()
 
 
 def check_nothing_removed(before: Versions, now: Versions) -> None:

@@ -53,7 +53,7 @@ def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
 def copy_objects(
     store: ObjectStore, objects: Mapping[str, ListedObject], folder: Path, own: Path, count: Counter | None = None
 ) -> None:
-    """Give `folder` exactly these objects, by their names. A file is replaced in one step, so others may read meanwhile.
+    """Give `folder` exactly these objects, by their names. Each file appears whole, so others may read meanwhile.
 
     The record and unfinished files are in `own`, which is the folder or one above it. `count` gets the progress.
 

@@ -6,6 +6,7 @@ follows from the path alone, in any process, and also after the copy is deleted.
 
 import os
 import re
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -54,7 +55,7 @@ def split_address(address: str | os.PathLike[str]) -> tuple[str, str]:
     has_odd_part = bool(prefix) and not {"", ".", ".."}.isdisjoint(prefix.removesuffix("/").split("/"))
     if has_odd_part or not re.fullmatch(r"[a-zA-Z0-9][\w.-]{2,254}", bucket, re.ASCII):
         raise UsageError(
-            f"s3://{match['rest']} is not valid: expected s3://BUCKET/PREFIX, without `//`, `./` and `../` in the prefix"
+            f"s3://{match['rest']} is not valid: expected s3://BUCKET/PREFIX, whose prefix has no `//`, `./` or `../`"
         )
     return bucket, prefix
 
@@ -63,7 +64,7 @@ def find_copies_parent() -> Path:
     """Return the folder in which the folders with copies are."""
     import tempfile  # on use, because each start of the command imports this module
 
-    return Path(tempfile.gettempdir()).resolve()
+    return _resolve(tempfile.gettempdir())
 
 
 def with_addresses(text: str) -> str:
@@ -80,3 +81,9 @@ def find_address(path: Path) -> str | None:
     """Return the address of a file or a folder that is a copy, without a final slash. Return None for other paths."""
     text = with_addresses(str(path))
     return text if text.startswith("s3://") else None
+
+
+@cache
+def _resolve(folder: str) -> Path:
+    """Return a folder's real path. It is remembered, because a device names each of its files at every look."""
+    return Path(folder).resolve()

@@ -64,7 +64,7 @@ def with_copies(arguments: Mapping[str, Any], copies: S3Copies) -> dict[str, Any
 
 
 def call_with_copies(function: Callable[..., Any], unnamed: Sequence[Any], named: Mapping[str, Any]) -> Any:
-    """Call a function of the API with copies in place of addresses. They last until it ends, or the iterator it returns."""
+    """Call a function with copies in place of addresses. They last until it ends, or the iterator that it returns."""
     # This quick look spares all other calls the search for their parameters' names.
     if not any(list_addresses("data", value) for value in (*unnamed, *named.values())):
         return function(*unnamed, **named)
@@ -90,7 +90,7 @@ def _yield_within(opened: ExitStack, items: Iterator[Any]) -> Iterator[Any]:
 
 
 def _change_addresses(name: str, value: Any, change: Callable[[str, Any], Any]) -> Any:
-    """Return an argument with its addresses changed. One without any is returned as it is, and data are not searched."""
+    """Return an argument with its addresses changed. One without any is returned as it is."""
     if isinstance(value, DataOptions):
         given = {option: inner for option, inner in vars(value).items() if option in DATA_PARAMETERS}
         changed = {option: _change_addresses(option, inner, change) for option, inner in given.items()}

@@ -70,7 +70,7 @@ class S3Copies:
 
             self._locked = LockedFolder(find_copies_parent(), COPIES_PREFIX)
             words = ["/bin/sh", "-c", CLEANER, str(self._locked.path)]
-            cleaner = Popen(words, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True)  # noqa: S603
+            cleaner = Popen(words, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True)
             self._delete = weakref.finalize(self, _delete, self._locked, cleaner)
         return self._locked.path
 

@@ -182,7 +182,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     notes += remarks.sentences()
     if len(joined) == 1:
         return Parts([Part(joined[0][1])], notes)
-    return Parts([Part(inputs, [name]) for name, inputs in joined], notes)
+    return Parts([Part(inputs, [with_addresses(name)]) for name, inputs in joined], notes)
 
 
 def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list[str]]:

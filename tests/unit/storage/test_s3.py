@@ -1,5 +1,6 @@
 """S3ObjectStore: its requests, and the interpretation of S3's responses."""
 
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
@@ -13,7 +14,7 @@ from edgetrain.common.pieces import Pieces
 from edgetrain.deployment.handlers.lambda_runtime import PROMPT
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.storage.aws_clients import create_client
-from edgetrain.storage.base import StoredObject, Written
+from edgetrain.storage.base import ListedObject, StoredObject, Written
 from edgetrain.storage.s3 import S3ObjectStore
 from tests.helpers.s3_requests import HERE, in_base64, put_request, sha, stream
 
@@ -146,10 +147,10 @@ def test_keys_come_page_by_page(store: S3ObjectStore, s3: Stubber) -> None:
 def test_a_listing_has_tags_and_sizes(store: S3ObjectStore, s3: Stubber) -> None:
     s3.add_response(
         "list_objects_v2",
-        {"Contents": [{"Key": "p/a", "ETag": '"9f"', "Size": 7}]},
+        {"Contents": [{"Key": "p/a", "ETag": '"9f"', "Size": 7, "LastModified": datetime.fromtimestamp(60, UTC)}]},
         {"Bucket": "bucket", "Prefix": "p/"},
     )
-    assert [(one.key, one.tag, one.size) for one in store.listing("p/")] == [("p/a", '"9f"', 7)]
+    assert [*store.listing("p/")] == [ListedObject("p/a", '"9f"', 7, 60)]
 
 
 # --- writing once ----------------------------------------------------------------------------------------------

@@ -189,7 +189,7 @@ def test_a_policy_is_not_overwritten():
         ('name = "north"', 'name =\u00a0"north"', r"line 2.*name =\\xa0.*plain spaces"),
         ('"north"', '"St. Mary"', "name is 'St. Mary': expected 1 to 64 of A-Z"),
         ('name = "north"', "", "name is missing"),
-        ('account = "011122223333"', "", "expected a folder, because a site without an account is a server"),
+        ("s3://", "gs://", "expected s3://BUCKET/PREFIX/ without"),
     ],
 )
 def test_a_wrong_policy_names_its_setting(old, new, sentence):
