@@ -23,8 +23,7 @@ from edgetrain.clients.shared.needs import list_needs
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
 from edgetrain.common.entrances import is_command_running
-from edgetrain.common.text.addresses import find_scheme
-from edgetrain.common.text.paths import from_home, parse_place
+from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import OWNER_ONLY, describe_write_error, replace_file, stage_file
 from edgetrain.contracts import Invitation, SitePolicy
 from edgetrain.errors import EdgetrainError, SiteInvalid
@@ -164,9 +163,7 @@ def _data_key(policy: SitePolicy, data_dir: Path, say: Callable[[str], None]) ->
 
 def _place(invitation: Invitation, place: str, beside: Path) -> str:
     """Return the place of a task's data as the policy has it. A relative folder is made relative to `beside`."""
-    if find_scheme(place) is not None:
-        return str(parse_place(place))
-    if invitation.account is not None:
+    if invitation.account is not None or "://" in place:
         return place
     folder = from_home(place)
     if not folder.is_dir():

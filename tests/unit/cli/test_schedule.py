@@ -52,9 +52,9 @@ def schedule(edgetrain_, cloud):
         ("toy --now", "has no schedule"),
         ("--now", "the task is missing"),
         (f"{WEEKLY} --remove", "--remove and --every"),
-        (f"{WEEKLY} --every 5s", "expected 1min to 366d"),
+        ("toy --every 5s --monthly-dollars 5", "expected 1min to 366d"),
         (f"{WEEKLY} --at 24:00", "--at is '24:00'"),
-        (f"{WEEKLY} --monthly-dollars nan", "--monthly-dollars is nan"),
+        ("toy --every 7d --monthly-dollars nan", "--monthly-dollars is nan"),
         (f"{WEEKLY} --run-id one", "each attempt gets its own"),
         (f"{WEEKLY} --clients-per-round 5", "expected at most 4"),
         (f"{WEEKLY} --rounds 0 --stages 100", "trains no version"),
@@ -65,7 +65,7 @@ def schedule(edgetrain_, cloud):
         (f"{WEEKLY} --noise-multiplier 2 --total-epsilon 1", "in place of a noise multiplier"),
         (f"{WEEKLY} --min-feedback 5", "add --central"),
         (f"{WEEKLY} --central --budget 3", "--budget is for federated runs"),
-        (f"{WEEKLY} --central --monthly-dollars 0.1", "more than 0.119"),
+        ("toy --every 7d --central --monthly-dollars 0.1", "more than 0.119"),
     ],
 )
 def test_a_schedule_that_could_not_work_is_refused(schedule, cloud, line, words):

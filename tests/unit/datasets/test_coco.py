@@ -112,6 +112,35 @@ def test_the_same_things_are_in_the_images(tmp_path, how):
     }
 
 
+def test_a_class_may_have_the_name_of_its_project_in_every_split(tmp_path):
+    def roboflow(found):
+        found["categories"] = [{"id": 0, "name": "dog", "supercategory": "none"}] + [
+            category | {"supercategory": "dog"} for category in found["categories"]
+        ]
+
+    for split in ("train", "valid", "test"):
+        write(tmp_path / split, roboflow)[0].rename(tmp_path / split / "_annotations.coco.json")
+        for image in (tmp_path / split).rglob("*.jpg"):  # equal images would be in only one split
+            image.write_bytes(image.read_bytes() + split.encode())
+    collection = CocoFolder(tmp_path)
+    assert (collection.labels, things(collection), len([*collection])) == (("person", "dog"), THINGS, 12)
+    assert not any("categories" in note for note in collection.notes)
+
+
+@pytest.mark.parametrize(
+    ("annotated", "expected"),
+    [
+        ((7, 3, 9, 1), []),
+        ((7, 7, 9), ["Images without a box, which count as background: 2 of 4"]),
+        ((7, 7), ["Warning: 3 of 4 images have no box, and so teach that nothing is in them"]),
+    ],
+)
+def test_images_without_a_box_are_counted(tmp_path, annotated, expected):
+    boxes = [annotation(at, image, 18, [at, 0, 20, 20]) for at, image in enumerate(annotated)]
+    collection = CocoFolder(*write(tmp_path, lambda found: found.update(annotations=boxes)))
+    assert [note.split(". ")[0] for note in collection.notes] == expected
+
+
 def less(name, place=None):
     """Return the expected result without an image, or without an object in it."""
     left = {other: found for other, found in THINGS.items() if other != name}

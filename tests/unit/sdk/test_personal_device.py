@@ -86,7 +86,8 @@ def test_the_command_refuses_by_name(cloud, tmp_path, monkeypatch, options, mess
     (tmp_path / "data").mkdir()
     cloud.roll_out(1)
     monkeypatch.setattr("edgetrain.clients.device.starting.load_tested", load)
-    done = run(f"{RUN} {options}")
+    command = RUN.replace(" --task pumps", "") if "--task" in options else RUN
+    done = run(f"{command} {options}")
     assert (done.exit_code, message in " ".join(done.stderr.split())) == (2, True), done.stderr
 
 

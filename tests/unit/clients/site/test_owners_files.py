@@ -143,7 +143,7 @@ def test_several_tasks_have_their_own_data_and_a_place_stays_text():
         (invitation().model_dump_json(), "ward-data/toy", "expected s3://BUCKET/PREFIX/"),
         (invitation().model_dump_json(), "s3://ward-data/*", r"without \* \? \$"),
         (invitation().model_dump_json(), {"other": DATA}, "data={'toy': 'PLACE'}"),
-        (invitation(account=None).model_dump_json(), DATA, "expected a folder"),
+        (invitation(account=None).model_dump_json(), "gs://ward/toy", "expected a folder, or s3://"),
         (invitation(account=None).model_dump_json(), "nowhere", "expected the folder"),
     ],
     ids=lambda value: "" if not isinstance(value, str) or len(value) > 60 else value,
