@@ -26,8 +26,9 @@ DATA_PARAMETERS: Final = frozenset(
         *("labels_from", "data", "test", "sample", "rows", "inputs", "table", "image", "pictures"),
     }
 )
-#: The commands and functions that only read the folder in their parameter `model`. Others write there.
-READING_MODELS: Final = frozenset({"predict", "predict_in_batches", "evaluate"})
+#: The commands and functions that only read the folder in their parameter `model`. Others write there, or
+#: need the file next to it that says which examples have trained the model.
+READING_MODELS: Final = frozenset({"predict", "predict_in_batches"})
 #: The endings of the file that describes a YOLO data set, whose images and labels are next to it.
 YOLO_ENDINGS: Final = (".yaml", ".yml", ".data")
 

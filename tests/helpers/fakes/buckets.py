@@ -42,8 +42,11 @@ def lake(monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFacto
     monkeypatch.setattr(tempfile, "tempdir", str(temporary))
     for name in ("AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_PROFILE", "AWS_DEFAULT_PROFILE", "AWS_REGION"):
         monkeypatch.delenv(name, raising=False)
-    for name in ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"):
-        monkeypatch.setenv(name, str(temporary / "none"))
+    # As the embedded cloud configures it, moto finds a bucket's name only in the path.
+    settings = tmp_path_factory.mktemp("aws")
+    (settings / "config").write_text("[default]\ns3 =\n  addressing_style = path\n")
+    monkeypatch.setenv("AWS_CONFIG_FILE", str(settings / "config"))
+    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(settings / "none"))
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
     with fake_aws():
         made = Lake(boto3.client("s3", "us-east-1"), temporary)

@@ -69,7 +69,7 @@ def test_a_model_is_trained_applied_and_measured(edgetrain_, lake, shops):
         "shops/south", f"{shops}/south"
     )
     measured = edgetrain_("evaluate", "model", "--data", "shops", "--json").document
-    assert edgetrain_("evaluate", model, "--csv", shops, "--json").document == measured
+    assert edgetrain_("evaluate", "model", "--csv", shops, "--json").document == measured
 
     expected = edgetrain.predict("model", "shops/north.csv").values
     assert np.array_equal(edgetrain.predict(model, f"{shops}/north.csv").values, expected)
@@ -94,7 +94,7 @@ def test_a_new_detector_counts_the_images_without_a_box(edgetrain_, lake, tmp_pa
         ("simulate --csv gs://lake/shops", "gs:// addresses are not read"),
         ("simulate --csv s3://lake/sales//shops", "s3://lake/sales//shops is not valid"),
         ("device train --data https://example.org/shops", "https:// addresses are not read"),
-        ("models download s3://lake/model --format onnx", "an address (s3://) is given where only a local"),
+        ("evaluate s3://lake/model --data shops", "an address (s3://) is given where only a local"),
     ],
 )
 def test_other_addresses_are_refused_by_name(edgetrain_, shops, line, expected):

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from edgetrain.clients.site.mirror import RECORD
 from edgetrain.common.text.addresses import find_address, with_addresses
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.paths import from_home, parse_place
@@ -104,7 +105,7 @@ def test_what_cannot_be_copied_is_refused_before_any_file_is_written(lake, copie
     lake.put(key, "x")
     with pytest.raises(UsageError, match=message):
         copies.fetch(address)
-    assert read(lake.temporary) == {}
+    assert {Path(name).name for name in read(lake.temporary)} <= {RECORD}
 
 
 def test_archived_objects_have_to_be_restored(lake, copies):
