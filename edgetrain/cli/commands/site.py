@@ -55,7 +55,7 @@ def new(
             "--data",
             metavar="PLACE",
             help=(
-                "Your files: `s3://BUCKET/PREFIX/`, or a folder for a site on a server. "
+                "Your files: `s3://BUCKET/PREFIX/`, or for a site on a server also a folder. "
                 "For several tasks, repeat it as `TASK=PLACE`."
             ),
             show_default=False,

@@ -65,8 +65,8 @@ class Device:
     Args:
         task: The task's name.
         folder: That of `edgetrain device enrol`. The default is `EDGETRAIN_DEVICE_DIR`, or else `~/.edgetrain-device`.
-        train: Take part in the task's runs in the background, with the examples in this folder.
-            It is created if it is missing.
+        train: Take part in the task's runs in the background, with the examples in this folder or `s3://` prefix.
+            A folder is created if it is missing.
         personal: Continue each version on the device's labelled examples in the background,
             and answer with the result if it is clearly better. That model never leaves the device.
         examples: The folder for `personal` and `add` on a device that takes no part in runs.

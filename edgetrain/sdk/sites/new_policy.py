@@ -20,6 +20,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from edgetrain.clients.device.identity import check_api_url
 from edgetrain.clients.shared.data import choose_division, read_examples
 from edgetrain.clients.shared.needs import list_needs
+from edgetrain.clients.site.places import as_placed
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
 from edgetrain.common.entrances import is_command_running
@@ -125,14 +126,16 @@ def _count_sizes(
     for task, rules in policy.tasks.items():
         spec = invitation.tasks[task].spec
         why = "the task has no program yet, or its own code reads them"
+        opened = {}
         try:
             if spec is not None and not spec.reads_own_data:
                 with home.data() as open_data:
                     folder = open_data(task, rules)[0]
+                    opened[folder] = rules
                     sources = choose_division(folder, spec, rules.read, is_private=True).sources
                     sizes[task] = suggest_size(rules, read_examples(folder, spec, invitation.name, rules.read, sources))
         except (EdgetrainError, BotoCoreError, ClientError) as error:
-            why = str(error)
+            why = as_placed(str(error), opened)
         if task not in sizes:
             say(f"The data of task {task} were not counted ({why}). {exact_count_words(None)}.")
     return sizes

@@ -625,7 +625,7 @@ def new_site(
     Args:
         invitation: The operator's file, or the result of `Deployment.sites.invite`,
             which is then saved beside the policy.
-        data: `s3://BUCKET/PREFIX/`, or a folder for a site on a server. For several tasks: that of each task.
+        data: `s3://BUCKET/PREFIX/`, or for a site on a server also a folder. For several tasks: that of each task.
         file: The policy's file, which must not exist.
         epsilon: The privacy budget for each example. False: no budget, so that the operator can reconstruct rows.
             It is required unless the invitation proposes one.

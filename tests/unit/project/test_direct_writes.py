@@ -60,7 +60,7 @@ ALLOWED = {
     },
     "the file is temporary": {
         "cli/browser.py": 1,
-        "clients/site/mirror.py": 2,
+        "clients/site/mirror.py": 3,
         "common/archives.py": 2,
         "common/temporary_folder.py": 1,
         "server/operations/answer_file.py": 1,
