@@ -110,8 +110,8 @@ class _FirstFields:
         Path | str | None,
         Option(
             FOLDERS,
-            "A folder or `s3://` prefix whose files show its format. To simulate a trainer with `read`: one subfolder per client, "
-            "each of which holds out 0.2 by default.",
+            "A folder or `s3://` prefix whose files show its format. To simulate a trainer with `read`: "
+            "one subfolder per client, each of which holds out 0.2 by default.",
             flags=("--data", "--files"),
             metavar="DIR",
         ),

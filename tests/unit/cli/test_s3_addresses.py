@@ -74,8 +74,7 @@ def test_a_model_is_trained_applied_and_measured(edgetrain_, lake, shops):
     expected = edgetrain.predict("model", "shops/north.csv").values
     assert np.array_equal(edgetrain.predict(model, f"{shops}/north.csv").values, expected)
     assert np.array_equal(edgetrain.predict("model", Path(f"{shops}/north.csv"), missing="x").values, expected)
-    batches = edgetrain.predict_in_batches("model", shops)
-    assert {file for batch in batches for file in batch.files} == {f"{shops}/north.csv", f"{shops}/south.csv"}
+    assert {*edgetrain.predict("model", shops).files} == {f"{shops}/north.csv", f"{shops}/south.csv"}
     lake.put("bad.csv", "u,v\nwarm,1\n")
     with pytest.raises(UsageError, match=r"^s3://lake/bad\.csv"):
         edgetrain.predict("model", "s3://lake/bad.csv")

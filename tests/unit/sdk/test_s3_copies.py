@@ -18,7 +18,7 @@ from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.paths import from_home, parse_place
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid, TransientError, UsageError
-from edgetrain.sdk.arguments.addresses import with_copies
+from edgetrain.sdk.arguments.addresses import call_with_copies, with_copies
 from edgetrain.sdk.data.s3_copies import S3Copies
 from tests.helpers.fakes.buckets import lake
 
@@ -81,6 +81,15 @@ def test_addresses_lie_in_each_other_as_local_paths_would(lake, copies):
     assert found["data"].yolo.with_name("a.csv") == found["data"].public_test
     assert (found["rows"], found["test"][0], found["test"][1].read_text()) == (cells, "here", "data.csv")
     assert with_copies({"data": {"north": "s3://lake/data-old"}}, copies)["data"]["north"].is_dir()
+
+
+def test_a_copy_lasts_as_long_as_the_iterator_that_reads_it(lake):
+    def predict_in_batches(task, rows):
+        yield task, rows.read_text()
+
+    lake.put("a.csv", "rows")
+    batches = call_with_copies(predict_in_batches, ["s3://no/data", "s3://lake/a.csv"], {})
+    assert ([*batches], lake.list_copies()) == ([("s3://no/data", "rows")], [])
 
 
 @pytest.mark.parametrize(
