@@ -170,7 +170,7 @@ def train(
         signals_interrupt(),
         suppress(KeyboardInterrupt),  # a device may leave at any time: the round continues without it
         closing(copies),
-        copies.kept_current(every),
+        copies.keep_current(every),
         open_participant(
             choose_folder(folder),
             task,

@@ -320,7 +320,7 @@ def run(
                 home, task, trained_on, given, only_when=only_when or (), cores=cores, every=every
             )
         with (
-            copies.kept_current(every),
+            copies.keep_current(every),
             open_device(
                 home,
                 task,

@@ -103,17 +103,17 @@ class S3Copies:
     def follow(self, place: Path | str, *, is_examples: bool) -> Path:
         """Return a device's local folder as it is, or copy its address, which may still be empty.
 
-        The copy changes with the objects during `kept_current`. Raises as `fetch` does.
+        The copy changes with the objects during `keep_current`. Raises as `fetch` does.
         """
         if isinstance(place, Path):
             return place
         return self._add(*split_address(place), may_be_empty=True, is_examples=is_examples)
 
     @contextmanager
-    def kept_current(self, seconds: float | None = None) -> Iterator[None]:
+    def keep_current(self, seconds: float | None = None) -> Iterator[None]:
         """Copy all changes at this interval during the block."""
         pause = seconds or limits.DEVICE_POLL_SECONDS
-        thread = threading.Thread(target=self._keep_current, args=(pause,), name="s3", daemon=True)
+        thread = threading.Thread(target=self._refresh_repeatedly, args=(pause,), name="s3", daemon=True)
         if self._copies:
             thread.start()
         try:
@@ -142,7 +142,7 @@ class S3Copies:
         return problems
 
     @contextmanager
-    def explained(self, address: str) -> Iterator[None]:
+    def explain_errors(self, address: str) -> Iterator[None]:
         """Give the block's errors of reading and copying an address their cause and their remedy."""
         from botocore.exceptions import BotoCoreError, ClientError
 
@@ -180,7 +180,7 @@ class S3Copies:
         return Connection(endpoint=endpoint).client("s3")
 
     def _add(self, bucket: str, prefix: str, *, may_be_empty: bool, is_examples: bool) -> Path:
-        with self.explained(f"s3://{bucket}/{prefix}"):
+        with self.explain_errors(f"s3://{bucket}/{prefix}"):
             copy = _Copy(bucket, prefix, self.folder / str(len(self._copies)), is_examples)
         self._copies.append(copy)
         with self._reporter.counting(f"Copying {copy.address}") as count:
@@ -195,14 +195,14 @@ class S3Copies:
         """Make a copy equal to its objects, and return their number."""
         from edgetrain.clients.site.mirror import copy_objects, data_objects
 
-        with self.explained(copy.address):
+        with self.explain_errors(copy.address):
             store = self.open_bucket(copy.bucket)
             objects = data_objects(store, copy.prefix)
             is_file = copy.path.is_file() or [listed.key for listed in objects.values()] == [copy.prefix]
             copy_objects(store, objects, copy.path.parent if is_file else copy.path, copy.own, count)
         return len(objects)
 
-    def _keep_current(self, seconds: float) -> None:
+    def _refresh_repeatedly(self, seconds: float) -> None:
         told: list[str] = []
         while not self._has_stopped.wait(seconds):
             problems = self.refresh()

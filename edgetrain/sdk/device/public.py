@@ -153,7 +153,7 @@ class Device:
         # If a part fails to start, the earlier ones are closed. Otherwise `pop_all` leaves them open until `close`.
         with ExitStack() as opened:
             opened.callback(copies.close)
-            opened.enter_context(copies.kept_current(every))
+            opened.enter_context(copies.keep_current(every))
             opened.callback(self._versions.close)
             if updates:
                 self._start_updates(share_counts=share_counts, personal=personal)

@@ -91,7 +91,7 @@ class Server:
                 if rules.in_s3 is None:
                     return in_folders(self._beside)(task, rules)
                 bucket, prefix = rules.in_s3
-                with copies.explained(rules.data or ""):
+                with copies.explain_errors(rules.data or ""):
                     return copies.folder / task, mirror(copies.open_bucket(bucket), prefix, copies.folder / task)
 
             yield open_data
