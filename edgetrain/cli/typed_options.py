@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from edgetrain.common.options import flag
 from edgetrain.common.text.addresses import find_scheme
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.addresses import takes_address
@@ -33,8 +34,8 @@ def refuse_replaced(context: Any, typed: Typed) -> None:
     for name, option in given.items():
         is_replaced = not option.multiple and option.nargs == 1 and len({*typed[option.name]}) > 1
         # An opposite is either another spelling of the same parameter, or a flag of its own, as `--no-header` is.
-        opposite = option.secondary_opts[0] if option.secondary_opts else name.replace("--", "--no-", 1)
-        if (is_replaced and option.secondary_opts) or (opposite != name and opposite in given):
+        opposite = option.secondary_opts[0] if option.secondary_opts else flag(f"no_{option.name}")
+        if (is_replaced and option.secondary_opts) or opposite in given:
             raise UsageError(f"{name} and {opposite} cannot be combined: expected only one of them")
         if is_replaced:
             also = "".join(f" (or {alias})" for alias in option.opts[1:])
