@@ -24,8 +24,8 @@ class ReadingOption(Option):
     """An option that imports, simulations, evaluations, predictions from files and sites' policies all take.
 
     Attributes:
-        is_notation: It says how single cells are written. It then also applies to rows that arrive one by one, so
-            `edgetrain device run` takes it, too.
+        is_notation: It says how single cells are written, or which sheet has them. It then also applies to rows that
+            arrive one by one, so `edgetrain device run` takes it, too.
         query_help: If set, `POST /predictions` takes the option in its query, with this description. Only an option
             with fixed choices can have it, because its value travels to the endpoint in a header, without quoting.
     """
@@ -111,6 +111,15 @@ class ReadingOptions:
             FOLDERS,
             "--csv, --voc, --yolo: the encoding of text that is not Unicode, such as windows-1252 (default: detected "
             "from the labels).",
+            metavar="NAME",
+            is_notation=True,
+        ),
+    ] = None
+    sheet: Annotated[
+        str | None,
+        ReadingOption(
+            TABLE_FORMS,
+            "The sheet of a workbook, which may be hidden (default: the visible one with the table's columns).",
             metavar="NAME",
             is_notation=True,
         ),

@@ -20,6 +20,7 @@ class ReadingSettings(Contract):
     totals: Literal["skip", "keep"] | None = optional()
     date_order: Literal["day-first", "month-first"] | None = optional()
     decimal_mark: Literal["point", "comma"] | None = optional()
+    sheet: str | None = optional()
 
 
 class ReadingQuery(Contract):

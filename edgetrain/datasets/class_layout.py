@@ -40,6 +40,8 @@ from edgetrain.datasets.owners import client_ids, format_client_id, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.spec import has_table_ending, strip_table_ending
+from edgetrain.inputs.tables.table_files import select_files
 
 #: The default number of generated clients for a data set that has no owners.
 CLIENTS: Final = 10
@@ -96,7 +98,7 @@ class Sorted:
     @property
     def named(self) -> NamedFile:
         """What its source is found from, without reading it."""
-        return NamedFile(self.path.stem, self.label, self.origin, self.subfolder, self.source)
+        return NamedFile(strip_table_ending(self.path.name), self.label, self.origin, self.subfolder, self.source)
 
 
 @dataclass(frozen=True)
@@ -258,7 +260,9 @@ def _choose_labelling(
 def _note_unused(search: LabelSearch, labelling: Labelling, wanted: ClassFiles, remarks: Remarks) -> None:
     """Name the files that are of another kind or have no label, and the rows of tables that have no file."""
     for path in search.other_files:
-        if path not in labelling.tables and path.suffix.lower() not in wanted.endings:
+        if path not in labelling.tables and not (
+            has_table_ending(path) if wanted.are_logs else path.suffix.lower() in wanted.endings
+        ):
             remark = wanted.unsupported.get(path.suffix.lower(), f"Skipped files that are not {wanted.noun}")
             remarks.add(remark, path.relative_to(search.folder).as_posix())
     for one in search.files:
@@ -346,8 +350,9 @@ def _count_default_clients(found: Sequence[Found]) -> int:
 def _list_files(folder: Path, wanted: ClassFiles) -> tuple[list[Path], list[Path]]:
     """Return the files with the wanted endings, and the others."""
     every = [*files_below(folder)]
-    paths = [path for path in every if path.suffix.lower() in wanted.endings]
-    return paths, [path for path in every if path.suffix.lower() not in wanted.endings]
+    paths = select_files(every, wanted.endings)
+    selected = {*paths}
+    return paths, [path for path in every if path not in selected]
 
 
 def _are_classes(found: Sequence[Found]) -> bool:

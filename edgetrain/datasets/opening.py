@@ -37,7 +37,16 @@ from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
-from edgetrain.inputs.tables.spec import ENDINGS, TABLES
+from edgetrain.inputs.tables.file_bytes import read_beginning
+from edgetrain.inputs.tables.spec import (
+    COMPRESSED_ENDINGS,
+    ENDINGS,
+    JSON_ENDINGS,
+    TABLES,
+    find_table_ending,
+    has_table_ending,
+)
+from edgetrain.inputs.tables.table_files import has_json_rows, select_tables
 from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
@@ -129,6 +138,11 @@ class Folder:
         """Return all visible files."""
         return [*files_below(self.path)] if self.path.is_dir() else [self.path]
 
+    @cached_property
+    def tables(self) -> list[Path]:
+        """Return the files that are tables."""
+        return select_tables(self.files)
+
     def formats(self, task: Task | None = None) -> list[str]:
         """Return the formats of which there are files, the most likely first.
 
@@ -140,12 +154,12 @@ class Folder:
         if task is not None and task.kind == "detection":
             return self._boxes
         endings = {path.suffix.lower() for path in self.files}
-        table_endings = endings.intersection(ENDINGS)
+        table_endings = {*map(find_table_ending, self.tables)}
         declared = None if task is None else find_declared_kind(task)
         # Kinds that the evidence below does not cover, such as sound, are recognised by their endings. Those that they
         # share with tables (`ENDINGS`) do not count.
         other_kinds = [
-            kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - table_endings
+            kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - {*ENDINGS}
         ]
         if declared is not None and declared in other_kinds:
             return [declared.formats[0].name]
@@ -172,7 +186,9 @@ class Folder:
         if table_endings:
             likely += self._find_listed_formats(images, other_kinds if declared is None else [])
         is_unknown_file = self.path.is_file() and not (arrays or images or other_kinds)
-        if table_endings - {".txt"} or is_unknown_file:
+        # Beside images, sounds or arrays, JSON usually describes them.
+        describing = {".txt", *(JSON_ENDINGS if likely or other_kinds else ())}
+        if table_endings - describing or is_unknown_file:
             likely.append("csv")
         likely += [kind.formats[0].name for kind in other_kinds]
         if likely:
@@ -350,7 +366,7 @@ class Folder:
     def image_files(self) -> list[Path]:
         """Return the files that are named like images."""
         # This spares a folder of only arrays and tables the import below, which needs Pillow.
-        if all(path.suffix.lower() in (NPZ, *ENDINGS) for path in self.files):
+        if all(path.suffix.lower() in (NPZ, *ENDINGS, *COMPRESSED_ENDINGS) for path in self.files):
             return []
         from edgetrain.inputs.images.decoding import own_formats
 
@@ -369,7 +385,8 @@ class Folder:
     def _is_of_leaf(self, path: Path) -> bool:
         """Return whether a file is `train.json` or `train/*.json`, as in LEAF's layout."""
         names = path.relative_to(self.path).as_posix().lower().split("/")
-        return path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
+        is_named = path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
+        return is_named and not has_json_rows(path)
 
     def _find_listed_formats(self, images: list[Path], kinds: Sequence[InputKind]) -> list[str]:
         """Return the formats, of images and of these kinds, whose files the folder's tables list with their labels."""
@@ -383,7 +400,7 @@ class Folder:
         if not files:
             return False
         finder = FileFinder(self.path, files)
-        candidates = (path for path in self.files if path.suffix.lower() in ENDINGS and _may_list_files(path, finder))
+        candidates = (path for path in self.files if has_table_ending(path) and _may_list_files(path, finder))
         tables = read_file_tables(candidates, finder, self.options.labels)
         # A cell that names a file with its ending leaves no doubt. Otherwise the tables have to name more than half of
         # the files, and not by chance, as a number may match a plot called `1.png`.
@@ -422,8 +439,7 @@ def _may_list_files(table: Path, finder: FileFinder) -> bool:
     """
     if table.stat().st_size <= MAX_SMALL_TABLE_BYTES:
         return True
-    with table.open("rb") as opened:
-        cells = {*CELL.findall(opened.read(LOOKED_AT).decode(errors="replace"))}
+    cells = {*CELL.findall(read_beginning(table, LOOKED_AT).decode(errors="replace"))}
     return any(finder.find(cell, table.parent.name) for cell in cells)
 
 

@@ -135,7 +135,7 @@ class _FirstFields:
         Path | str | Frames | None,
         Option(
             TABLES,
-            "A table, or a folder with one per client: .csv or other text, .xlsx or another workbook, or .parquet.",
+            "A table, or a folder with one per client: CSV or JSON Lines, also compressed, a workbook, or Parquet.",
             flags=("--csv", "--tables"),
             metavar="DIR|FILE",
         ),

@@ -24,7 +24,7 @@ from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
-from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_copies
+from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_compressed_copies, find_copies
 from edgetrain.datasets.arrays.id_arrays import choose_id_array, read_id_array
 from edgetrain.datasets.client_parts import Examples, join_parts, repeat_files
 from edgetrain.datasets.holdout.row_sources import ClientRows, RowSources, find_test_sources, join_rows
@@ -37,6 +37,8 @@ from edgetrain.datasets.sources import ClientPart, ClientSource, checked_example
 from edgetrain.datasets.splits import TRAINED_ON, are_splits, find_held_out, is_held_out, resembles_held_out
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
+from edgetrain.inputs.tables.spec import strip_table_ending
+from edgetrain.inputs.tables.table_files import select_files
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.examples import checked_weights
@@ -65,12 +67,16 @@ def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, r
     if folder.is_file():
         return {folder.name: folder}
     every = {path.relative_to(folder).as_posix(): path for path in files_below(folder)}
-    files = {name: path for name, path in every.items() if path.suffix.lower() in endings}
+    selected = {*select_files(every.values(), endings)}
+    files = {name: path for name, path in every.items() if path in selected}
     if not files:
         wanted = "one file per client" if owner is None else "at least one such file"
         raise DataFileInvalid(f"{folder} has no {' or '.join(f'*{end}' for end in endings)}: expected {wanted}")
     for name in sorted(every.keys() - files.keys()):
         remarks.name(f"Skipped, because the files of clients end in {' or '.join(endings)}", name)
+    for name in find_compressed_copies(files):
+        remarks.name(SKIPPED_COPIES, name)
+        del files[name]
     return files
 
 
@@ -349,7 +355,7 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
     """Return the client of each file, by the first part of its path."""
     # `tops` has each path's first part, with a slash if that is a folder. `names` has the client's name for each.
     tops = {path: path.partition("/")[0] + "/" if "/" in path else path for path in paths}
-    names = {top: top[:-1] if top.endswith("/") else Path(top).stem for top in tops.values()}
+    names = {top: top[:-1] if top.endswith("/") else strip_table_ending(top) for top in tops.values()}
     if len(names) > 1 and are_splits(names.values()):
         raise DataFileInvalid(
             f"{folder}: {listed([*names])} are parts of one data set: expected one file per client, or "
@@ -374,7 +380,7 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
 
 def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
     """Return the files of a test or validation split, and add those that only resemble one to the remarks."""
-    parts = {path: Path(path).with_suffix("").parts for path in paths}
+    parts = {path: Path(strip_table_ending(path)).parts for path in paths}
     # Whether a name such as `test` means a split depends on the names next to it. So the names are collected for each
     # folder, and a file is a test file if any part of its path is such a split.
     siblings = defaultdict[tuple[str, ...], set[str]](set)

@@ -32,6 +32,7 @@ from edgetrain.datasets.labels.tables import (
     read_file_tables,
 )
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.spec import strip_table_ending
 
 #: Names with digits are classes only if each has so many files on average.
 #: Otherwise they may be the ids of altered copies.
@@ -164,7 +165,7 @@ class LabelSearch:
         if any(map(DIGITS.search, classes)) and len(self.files) < MIN_FILES_OF_NUMBERED * len(classes):
             return False
         # Names such as `cat.12.jpg` begin with their class. A whole name is a class only for logs.
-        if all("." in one.path.stem for one in self.files) and len(self.files) > len(classes):
+        if all("." in strip_table_ending(one.path.name) for one in self.files) and len(self.files) > len(classes):
             return True
         words = Counter(word for name in classes for word in {*WORD.findall(plain(name))})
         # If a word recurs, as in anna_walk and ben_walk, only a part of each name is the class. Names that recur in

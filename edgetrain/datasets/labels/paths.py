@@ -14,12 +14,14 @@ complete "The classes are", words that complete "Skipped images", and the labels
 import re
 import unicodedata
 from collections.abc import Sequence
+from pathlib import PurePath
 from typing import Final
 
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.labels.base import FOLDERS, NAMES, FileLabel, Found, Labelling
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.spec import strip_table_ending
 
 CLASS: Final = "{class}"
 CLIENT: Final = "{client}"
@@ -48,7 +50,9 @@ def label_by_names(files: Sequence[Found]) -> Labelling:
     """Read `CLASS.ext` and `CLASS.ID.ext`. If the files are in several folders, these are their clients."""
     tops = {path: folders[0] if folders else "" for path, _, folders in files}
     # A folder that is named like its file, as in `walk/walk.csv`, is not a client.
-    has_owners = all(top not in ("", path.stem) for path, top in tops.items()) and len({*tops.values()}) > 1
+    has_owners = (
+        all(top not in ("", strip_table_ending(path.name)) for path, top in tops.items()) and len({*tops.values()}) > 1
+    )
     labels = {path: FileLabel(path.name.partition(".")[0], top if has_owners else "") for path, top in tops.items()}
     return Labelling(NAMES, "in the names of the files", "without a class", labels)
 
@@ -64,7 +68,10 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
     loose = _compile_pattern(pattern, is_strict=False)
     labels = {}
     for path, _, folders in files:
-        name = path.name if pattern.lower().endswith(path.suffix.lower()) else path.stem
+        # A pattern may end as the file does, or as it did before it was compressed.
+        stem = strip_table_ending(path.name)
+        forms = (path.name, path.stem, stem)
+        name = next(form for form in forms if pattern.lower().endswith(PurePath(form).suffix.lower()) or form == stem)
         text = unicodedata.normalize("NFC", "/".join([*folders, name]))
         # The strict form comes first. The loose one also accepts a class or client that contains a separator, such as
         # the class `walking_up` if an underscore follows `{class}` in the pattern.

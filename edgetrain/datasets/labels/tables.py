@@ -25,7 +25,7 @@ from edgetrain.inputs.tables.cells import is_number, read_cell_text
 from edgetrain.inputs.tables.labels import USUAL
 from edgetrain.inputs.tables.persons import person_id
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.spec import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 
 #: The usual names of a column with labels.
@@ -136,7 +136,7 @@ def read_file_table(path: Path, finder: FileFinder, options: LabelOptions) -> Fi
 
 def read_file_tables(paths: Iterable[Path], finder: FileFinder, options: LabelOptions) -> list[FileTable]:
     """Return those tables among the `paths` that name any of the finder's files. Text files are left out."""
-    candidates = [path for path in paths if path.suffix.lower() in {*ENDINGS} - {".txt"}]
+    candidates = [path for path in paths if find_table_ending(path) in {*ENDINGS} - {".txt"}]
     tables = []
     for path in sorted(candidates, key=lambda path: len(path.parts))[:MAX_TABLES]:
         with suppress(DataFileInvalid):  # it is something else, and is named among the skipped files
@@ -192,9 +192,8 @@ def _read_column(folder: Path, tables: Sequence[FileTable], column: str, options
         of_sources = None if source_column is None else table.find(source_column)
         sources = [""] * len(table) if of_sources is None else [*map(person_id, file_table.read_texts(of_sources))]
         # A column of splits decides. Otherwise, among several tables, each one's name gives the split of all its rows.
-        splits = file_table.read_splits() or [recognise_split(file_table.path.stem) if len(tables) > 1 else None] * len(
-            table
-        )
+        named_split = recognise_split(strip_table_ending(file_table.path.name)) if len(tables) > 1 else None
+        splits = file_table.read_splits() or [named_split] * len(table)
         absent[file_table.path] = [
             name
             for name, file in zip(file_table.read_texts(file_table.place), file_table.files, strict=True)

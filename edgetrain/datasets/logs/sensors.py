@@ -31,6 +31,7 @@ from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import are_unix_times
+from edgetrain.inputs.tables.spec import strip_table_ending
 from edgetrain.inputs.tables.table import Table
 
 #: The value of `--sensors` for logs that are not joined.
@@ -147,7 +148,7 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
     """Refuse the files of the first subfolder if they share no channel, or if their first rows overlap in time."""
     parent = next((PurePosixPath(name).parent for name in folder.files if "/" in name), None)
     heads = {
-        PurePosixPath(name).stem: head
+        strip_table_ending(PurePosixPath(name).name): head
         for name in folder.files
         if PurePosixPath(name).parent == parent
         # A file with a name such as `log (1).csv` is taken for a copy, and not for a sensor.

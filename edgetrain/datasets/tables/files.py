@@ -28,7 +28,7 @@ from edgetrain.inputs.tables.headers import choose_sheet
 from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.sheets import NoTable, read_sheets
-from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.spec import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 
 
@@ -138,7 +138,7 @@ class Tables:
             yield client, self.read_frame(client, frame, reading)
         if (folder := self._folder) is None:
             return
-        has_others = any(path.suffix.lower() != ".txt" for path in folder.files.values())
+        has_others = any(find_table_ending(path) != ".txt" for path in folder.files.values())
         for key, path in folder.files.items():
             if _is_prose(path, reading, has_others=has_others):
                 remarks.name("Skipped, because they are not tables", path.name)
@@ -209,10 +209,10 @@ def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
 
     Only a `README.txt` is examined, or any `.txt` file if the folder `has_others`: files with another extension.
     """
-    if path.suffix.lower() != ".txt" or not (has_others or path.stem.lower() == "readme"):
+    if find_table_ending(path) != ".txt" or not (has_others or strip_table_ending(path.name).lower() == "readme"):
         return False
     try:
-        _, top, _ = choose_sheet(str(path), read_sheets(path, reading.encoding, ()), reading.names)
+        _, top = choose_sheet(str(path), read_sheets(path, reading.encoding, ()), reading.names)
     except NoTable:
         return True
     # `top` has the file's first rows. It is prose if fewer than half of them have several cells and a number.

@@ -30,6 +30,7 @@ from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.headers import read_top_rows
 from edgetrain.inputs.tables.reading import Reading, build_table, find_layout, read_table
+from edgetrain.inputs.tables.spec import find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 
 #: The remark that names the side files.
@@ -147,20 +148,20 @@ def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
     The log of both `anna_gyro.csv` and `gyro/anna.csv` is `anna.csv`. The log of `anna/gyro.csv` is named after its
     folder: `anna/anna.csv`.
     """
-    path = PurePosixPath(name)
+    stem = strip_table_ending(name)
     # The longest name is tried first, in case it contains that of another sensor.
     for sensor in sorted(sensors, key=len, reverse=True):
         # `[^\W\d_]` is a letter, and `[^\W_]` a letter or a digit. The pattern also removes the separators before it.
         longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
         pattern = rf"[ ._-]*(?<![^\W\d_]){re.escape(sensor)}(?!{longer})"
-        rest, count = re.subn(pattern, "", str(path.with_suffix("")), flags=re.IGNORECASE)
+        rest, count = re.subn(pattern, "", stem, flags=re.IGNORECASE)
         if count:
             parts = [part.strip(" ._-") for part in RATE.sub("", rest).split("/")]
             kept = [*filter(None, parts)]
             # The file was named only after its sensor, so it takes the name of its folder.
             if not parts[-1]:
                 kept.append(kept[-1] if kept else "log")
-            return sensor, "/".join(kept) + path.suffix.lower()
+            return sensor, "/".join(kept) + find_table_ending(PurePosixPath(name))
     return None
 
 
@@ -180,7 +181,7 @@ def _has_readings(head: Table) -> bool:
 
 
 def _is_readme(name: str) -> bool:
-    return PurePosixPath(name).stem.lower() == "readme"
+    return strip_table_ending(PurePosixPath(name).name).lower() == "readme"
 
 
 def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Table | None:

@@ -1,8 +1,8 @@
-"""Find the table in a file: its sheet or its separator, and the row with the names of its columns.
+"""Find the table in a file: its separator, and the row with the names of its columns.
 
-Files that people save have titles, comments and several sheets, and may have no names at all. `reading.find_layout`
-first calls `choose_sheet`, and then `read_header`. Text counts as one sheet for each possible separator, so the same
-choice finds its separator. Both look only at the first rows (`top`), and rely most on the names that a task or the user
+Files that people save have titles and comments, and may have no names at all. `reading.find_layout` first calls
+`choose_sheet`, or for a workbook `sheet_choice.py`, and then `read_header`. Text counts as one sheet for each possible
+separator. Both look only at the first rows (`top`), and rely most on the names that a task or the user
 expects (`known`). If the rows do not decide, they ask for an option instead of guessing (ADR 54).
 
 A `Row` is a pair: its line number in the file, and its cells. A *place* is a column's position, from 0. A *gap* is a
@@ -52,14 +52,13 @@ def read_top_rows(sheet: Sheet) -> list[Row]:
     return [*islice(((line, cells) for line, cells in sheet.rows() if any(map(read_cell_text, cells))), TOP)]
 
 
-def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) -> tuple[Sheet, list[Row], list[str]]:
-    """Return the sheet that is the table, its first rows, and the names of a workbook's other sheets that have content.
+def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) -> tuple[Sheet, list[Row]]:
+    """Return the sheet that splits a text at its separator, and its first rows.
 
     A sheet with some of the `known` names of columns is preferred, and then the one with the most rows of equal width.
 
     Raises:
         NoTable: no sheet has rows.
-        DataFileInvalid: several sheets of a workbook have a known name.
     """
     candidates = [(sheet, top) for sheet in sheets if (top := _top_if_readable(sheet, sheets))]
     # A space is a separator only if it gives columns, because any prose has spaces.
@@ -74,7 +73,7 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
         sheet, top = candidate
         # The commonest number of cells in a row, and how many rows have it.
         width, rows = Counter(len(cells) for _, cells in top).most_common(1)[0]
-        has_known_name = _find_row_of_names(top, known) is not None
+        has_known_name = find_row_of_names(top, known) is not None
         has_clear_columns = width > 1 and sheet.separator != " "
         regular_rows = rows if width > 1 else 0
         # In a tie the comma loses, because it may be the decimal mark between other separators.
@@ -82,14 +81,7 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
 
     if not candidates:
         raise NoTable(f"{where} has no rows: expected a table")
-    sheet, top = max(candidates, key=rank)
-    # Only a workbook has other sheets. Those of text, which have a separator, are the same rows again.
-    others = [(other.name, rows) for other, rows in candidates if other is not sheet and not sheet.separator]
-    if tables := [name for name, rows in others if _find_row_of_names(rows, known) is not None]:
-        raise DataFileInvalid(
-            f"{where}: the sheets {listed([sheet.name, *tables])} have the table's columns: expected only one"
-        )
-    return sheet, top, [name for name, _ in others]
+    return max(candidates, key=rank)
 
 
 def read_header(
@@ -108,7 +100,7 @@ def read_header(
         DataFileInvalid: it is unclear whether the first row has names or is an example.
     """
     # First choose the row that may be the header, and then decide whether it has names or is an example.
-    known_row = None if has_names is False else _find_row_of_names(top, known)
+    known_row = None if has_names is False else find_row_of_names(top, known)
     filled = [_count_filled(cells) for _, cells in top]
     width = max(filled)
     # Titles and comments fill at most half of the width. `full` has the positions in `top` of all other rows.
@@ -144,7 +136,7 @@ def read_header(
 
 
 def read_typed_header(where: str, sheet: Sheet, known: Collection[str], *, has_names: bool) -> Header:
-    """Return the names of the columns of a Parquet file or a typed CSV file, which has nothing above its first row.
+    """Return the names of the columns of Parquet, JSON or a typed CSV file, which has nothing above its first row.
 
     A *typed* CSV file is one that Edgetrain itself has written from a program's rows (`typed_csv.py`).
 
@@ -261,7 +253,7 @@ def _ask_for_header(where: str, cells: Sequence[Cell]) -> DataFileInvalid:
     )
 
 
-def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:
+def find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:
     """Return the position in `top` of the row with the most known names, or None if no row has any.
 
     A number counts as a name only if the whole row is 0, 1, 2 and so on, as pandas names columns by default.

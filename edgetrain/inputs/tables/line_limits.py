@@ -23,6 +23,8 @@ from edgetrain.errors import DataFileInvalid
 #: that span parts have to be measured.
 PART_BYTES: Final = 2**16
 QUOTED: Final = re.compile(r'"[^"]*"')
+#: The beginning of a JSON list of objects, which is parsed as a whole, and may be a single line.
+JSON_LIST: Final = re.compile(r"\s*\[\s*\{")
 
 
 class TooWide(DataFileInvalid):
@@ -42,6 +44,27 @@ def describe_long_line(where: str, number: int) -> str:
         f"{where}, line {number} is too long: expected at most {limits.MAX_LINE_CHARACTERS:,} characters; "
         "end each row with a line end"
     )
+
+
+def decode_beginning(beginning: bytes) -> str:
+    """Return a file's first bytes as text that is good enough to show whether it is JSON."""
+    return next(_decode_parts([beginning]))
+
+
+def check_text(parts: Iterable[bytes], where: str) -> int:
+    """Do the same as `check_line_lengths`, except for a JSON list, which has a limit on its whole size instead."""
+    parts = iter(parts)
+    first = next(parts, b"")
+    if not JSON_LIST.match(decode_beginning(first)):
+        return check_line_lengths(chain([first], parts), where)
+    size = len(first)
+    for part in parts:
+        if (size := size + len(part)) > MAX_PIPE_BYTES:
+            raise DataFileInvalid(
+                f"{where} is a JSON list of more than {MAX_PIPE_BYTES:,} bytes: "
+                "save it as JSON Lines, which may have any size"
+            )
+    return size
 
 
 def check_line_lengths(parts: Iterable[bytes], where: str) -> int:

@@ -1,7 +1,7 @@
-"""Read a table from any supported file: text with separators, a workbook, or Parquet.
+"""Read a table from any supported file: text with separators, JSON, a workbook, or Parquet. It may be compressed.
 
 A row is left out only if the file's structure shows that it is not an example, and then the table's notes name it.
-Parquet and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
+Parquet, JSON and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
 
 `read_table` takes these steps:
 
@@ -20,6 +20,7 @@ remark about a guess, such as the encoding, for the end of error messages. A `Ro
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import chain, islice, takewhile
 from pathlib import Path
 from typing import Final, Self, cast
@@ -38,11 +39,13 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.blocks import SPACE, Block, encode_cells, view_bytes
 from edgetrain.inputs.tables.cells import NO_NUMBER, is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.headers import Header, choose_sheet, is_of_numbers, read_header, read_typed_header, recurs
+from edgetrain.inputs.tables.merged_cells import fill_rows, join_header_rows
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.packing import pack_columns
 from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.quotes import JoinedCells
 from edgetrain.inputs.tables.renaming import apply_renames
+from edgetrain.inputs.tables.sheet_choice import choose_worksheet
 from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, read_sheets
 from edgetrain.inputs.tables.table import Table, describe_rows
 from edgetrain.inputs.tables.totals import Totals, without_totals
@@ -97,6 +100,8 @@ class Reading:
     #: Whether the file is a log, whose last line may be cut off. The default is None, because any other value, even
     #: False, would become part of the ids of data sets and so change them.
     is_log: bool | None = None
+    #: The user's choice among the sheets of a workbook.
+    sheet: str | None = None
 
     @classmethod
     def from_options(cls, options: ReadingOptions) -> Self:
@@ -120,6 +125,7 @@ class Reading:
             missing=list_texts(options.missing),
             day_first=DATE_ORDERS.get(options.date_order),
             decimal=DECIMAL_MARKS.get(options.decimal_mark),
+            sheet=options.sheet or None,
         )
 
     def apply(self, table: Table) -> Table:
@@ -182,7 +188,7 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     # how it is split. The copy below keeps later notes out of the remembered one.
     if body is None and reading.measured is None and (sheet := layout.sheet).pieces is not None:
         question = sheet.encoding, sheet.separator, sheet.doubt, layout.header, layout.begin, reading.is_log
-        table = recall(path, question, parse)
+        table = recall(path, (question, sheet.json and sheet.json.dates), parse)
     else:
         table = parse(Spool())
     table = reading.apply(replace(table, notes=[*table.notes]))
@@ -206,7 +212,14 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
     if body is None and (typed := recognise_typed_csv(path)) is not None:
         return _find_typed_csv_layout(path, typed, names)
-    sheets = read_sheets(path, reading.encoding, {*names, *words}, body, max_columns=max_columns)
+    # A log's clock is read by the rules for logs.
+    sheets = read_sheets(
+        path, reading.encoding, {*names, *words}, body,
+        max_columns=max_columns, sheet=reading.sheet, finds_dates=not reading.is_log,
+    )  # fmt: skip
+    if sheets and (json := sheets[0].json) is not None:
+        layout = _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
+        return replace(layout, notes=tuple((remark, f"{path.name}, {name}") for remark, name in json.left_out))
     if body is None and is_parquet(path):
         return _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
     if reading.texts and sheets and sheets[0].separator and _has_only_text(sheets[0], reading):
@@ -214,14 +227,25 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
         # tried.
         sheets = sheets[:1]
     # `top` are the first rows of the chosen sheet, and `others` the names of the workbook's sheets that are skipped.
-    sheet, top, others = choose_sheet(str(path), sheets, names)
+    others: list[str] = []
+    if sheets and sheets[0].separator:
+        sheet, top = choose_sheet(str(path), sheets, names)
+    else:
+        sheet, top, others = choose_worksheet(str(path), sheets, names, is_prediction=reading.measured is not None)
     header = read_header(str(path), sheet, top, names, has_names=reading.header)
+    # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
+    first_line = header.line + (not header.is_written)
+    if (worksheet := sheet.worksheet) is not None and worksheet.merged:
+        if header.is_written:
+            header, first_line = join_header_rows(worksheet, header, names)
+        sheet = replace(sheet, rows=partial(enumerate, fill_rows(str(path), worksheet, header), 1))
+    if others:
+        sheet = replace(sheet, doubt=f" (the sheet {sheet.name} is read; {option('sheet')} chooses another)")
     # `is_written` is False if the file has no header, in which case no row can describe the columns.
     below = [row for row in top if row[0] > header.line and header.is_written]
     described = _descriptions(below) if reading.measured is None else _units(below, header, reading)
-    # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
     skipped = {
-        "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)],
+        "Skipped lines above the table": [line for line, _ in top if line < first_line],
         "Skipped lines that describe the columns": [line for line, _ in described],
     }
     for line, cells in top:
@@ -320,8 +344,10 @@ def join_pieces(
     else:
         blocks = (_make_block(piece, sheet) for piece in chain([first], second, selected) if len(piece))
         lines, columns = pack_columns(blocks, width, spool)
+    # A text in JSON is read like a cell between commas, as in a request.
+    separator = "," if sheet.json else sheet.separator
     return Table(
-        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, sheet.separator,
+        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, separator,
         units=layout.units, notes=[*layout.notes, *_notes(path, sheet, skipped)], doubt=sheet.doubt,
         is_typed_csv=layout.is_typed and bool(sheet.separator),
     )  # fmt: skip

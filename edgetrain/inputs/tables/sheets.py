@@ -1,4 +1,4 @@
-"""Read rows of cells from text with separators, workbooks and Parquet files.
+"""Read rows of cells from text with separators, JSON, workbooks and Parquet files.
 
 A file's first bytes decide its format, and not its name. `read_sheets` returns every candidate for the table as a
 `Sheet`: each sheet of a workbook, or the same text once for each separator that it may have. `headers.py` then chooses
@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from edgetrain import limits
 from edgetrain.common.installation import install_command
@@ -26,16 +26,24 @@ from edgetrain.inputs.tables import text_rows
 # The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
-from edgetrain.inputs.tables.file_bytes import open_bytes
-from edgetrain.inputs.tables.line_limits import PART_BYTES, check_line_lengths, check_line_widths, read_parts
+from edgetrain.inputs.tables.file_bytes import Content, measure_longest_line, open_bytes, read_beginning, unpack
+from edgetrain.inputs.tables.line_limits import JSON_LIST, PART_BYTES, check_line_widths, decode_beginning
 from edgetrain.inputs.tables.parquet import read_parquet_pieces, read_parquet_rows
 from edgetrain.inputs.tables.parsed_files import recall
+from edgetrain.inputs.tables.spec import ENDINGS, JSON_ENDINGS, find_table_ending
+from edgetrain.inputs.tables.table_files import JSON_LINES
 from edgetrain.inputs.tables.text_encoding import SEPARATOR_LINE, find_table_encoding, is_binary
 from edgetrain.inputs.tables.text_rows import TextFile
+from edgetrain.inputs.tables.workbooks import Worksheet, load_worksheets
+
+if TYPE_CHECKING:
+    from edgetrain.inputs.tables.json_rows import JsonRows
 
 SEPARATORS: Final = ",;\t| "
 #: Matches text whose second line begins with a quote.
 QUOTES_FIRST: Final = re.compile(r'[^\r\n]*[\r\n]+"')
+#: The beginning of a JSON object, perhaps in a list.
+JSON_OBJECT: Final = re.compile(r'\s*(\[\s*)?\{\s*"')
 #: The first bytes of a ZIP file (.xlsx, .ods), and of an older .xls.
 WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 PARQUET: Final = b"PAR1"
@@ -67,6 +75,16 @@ class Sheet:
     #: Takes a line's number, and yields the later rows in pieces of bounded size. A workbook has None, because its rows
     #: are in memory anyway.
     pieces: Callable[[int], Iterator[Rows]] | None = None
+    #: What the rows come from, if that is a workbook or JSON.
+    worksheet: Worksheet | None = None
+    json: "JsonRows | None" = None
+    #: The text of a compressed file, which stays unpacked while the sheet holds it.
+    content: Content | None = None
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether it is a hidden sheet of a workbook."""
+        return self.worksheet is not None and self.worksheet.is_hidden
 
 
 def read_sheets(
@@ -77,6 +95,8 @@ def read_sheets(
     *,
     max_columns: int | None = None,
     is_typed: bool = False,
+    sheet: str | None = None,
+    finds_dates: bool = False,
 ) -> list[Sheet]:
     """Return a file's sheets. Text gives one sheet for each possible separator.
 
@@ -84,6 +104,7 @@ def read_sheets(
     With `body`, which has to be text, `path` is only a name.
     A file that `is_typed` was written by Edgetrain (`typed_csv.py`), and so is known to be text, whichever characters
     its cells have.
+    `sheet` chooses one of a workbook. With `finds_dates`, JSON's milliseconds are dates in columns that are not `known`.
 
     Raises:
         TooWide: text has more than `max_columns`, or than any table may have.
@@ -92,6 +113,7 @@ def read_sheets(
     """
     if body is None:
         refuse_pipe(path)
+    content = unpack(path) if body is None else None
     with open_bytes(path, body) as opened:
         beginning = opened.read(PART_BYTES)
     signature = beginning[: len(PARQUET)]
@@ -99,7 +121,10 @@ def read_sheets(
         raise DataFileInvalid(f"{path} is a workbook or a Parquet file: expected CSV")
     if signature in WORKBOOKS:
         _require_reader(path, "python_calamine")
-        return _workbook(path)
+        worksheets = load_worksheets(path, sheet)
+        return [Sheet(one.name, partial(enumerate, one.rows, 1), worksheet=one) for one in worksheets]
+    if signature == PARQUET and content is not None:
+        raise DataFileInvalid(f"{path} is a Parquet file that was compressed again: unpack it first")
     if signature == PARQUET:
         _require_reader(path, "pyarrow")
         pieces = partial(
@@ -108,9 +133,11 @@ def read_sheets(
         return [Sheet(path.name, partial(read_parquet_rows, path), pieces=pieces)]
     if not is_typed and is_binary(path, beginning, encoding):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
-    longest_line = _check_line_lengths(path, body)
+    longest_line = measure_longest_line(path, body)
     text_encoding = find_table_encoding(path, body, encoding, known)
     text = TextFile(path, body, text_encoding, max_columns or limits.MAX_TABLE_COLUMNS)
+    if body is None and not is_typed and _is_json(path, start := decode_beginning(beginning)):
+        return [_read_json(text, start, known if finds_dates else None)]
     # Only a line with that many characters can have too many columns, so most files are spared this pass.
     if longest_line >= text.max_columns:
         with text.open() as lines:
@@ -134,6 +161,7 @@ def read_sheets(
             QUOTES_FIRST.match(head) is not None,
             text_encoding.name,
             partial(text.read_pieces, separator),
+            content=content,
         )
         for separator in separators
     ]
@@ -147,22 +175,9 @@ def _require_reader(path: Path, module: str) -> None:
         )
 
 
-def _check_line_lengths(path: Path, body: bytes | None) -> int:
-    """Return a length that no line exceeds. Raises `DataFileInvalid` if a line is too long."""
-
-    def check() -> int:
-        with open_bytes(path, body) as opened:
-            return check_line_lengths(read_parts(opened), str(path))
-
-    if body is not None:
-        return check()
-    return recall(path, "the longest line", lambda _: check())
-
-
 def is_text(path: Path) -> bool:
-    """Return whether a file is neither a workbook nor a Parquet file."""
-    with path.open("rb") as opened:
-        return opened.read(len(PARQUET)) not in (*WORKBOOKS, PARQUET)
+    """Return whether a file is neither a workbook nor a Parquet file. Raises as `read_beginning` does."""
+    return read_beginning(path, len(PARQUET)) not in (*WORKBOOKS, PARQUET)
 
 
 def is_parquet(path: Path) -> bool:
@@ -171,19 +186,27 @@ def is_parquet(path: Path) -> bool:
         return opened.read(len(PARQUET)) == PARQUET
 
 
-def _workbook(path: Path) -> list[Sheet]:
-    """Read all sheets of a workbook into memory. Its reader is optional, and so is imported only here."""
-    from python_calamine import CalamineError, load_workbook
+def _is_json(path: Path, beginning: str) -> bool:
+    """Return whether a text is JSON. Athena's compressed files have no ending that would show it."""
+    ending = find_table_ending(path)
+    if ending in JSON_ENDINGS or JSON_LINES.match(beginning):
+        return True
+    return ending not in ENDINGS and JSON_OBJECT.match(beginning) is not None
 
-    try:
-        book = load_workbook(path)
-        # Leading empty rows are kept, so that the rows' numbers are those that a spreadsheet shows.
-        read = (book.get_sheet_by_name(name, load_merged_cells=False) for name in book.sheet_names)
-        sheets = [(sheet.name, sheet.to_python(skip_empty_area=False)) for sheet in read]
-    except CalamineError as error:
-        raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
-    return [
-        # The default argument binds each sheet's own rows to its function.
-        Sheet(name, lambda rows=rows: enumerate(rows, 1))  # type: ignore[misc]
-        for name, rows in sheets
-    ]
+
+def _read_json(text: TextFile, beginning: str, known: Collection[str] | None) -> Sheet:
+    """Return the rows of JSON. Unless `known` is None, pandas' dates are recognised in all other columns."""
+    from edgetrain.inputs.tables.json_rows import parse_json_rows
+
+    parse = partial(parse_json_rows, text, is_list=JSON_LIST.match(beginning) is not None)
+    rows = recall(text.path, ("its JSON", text.encoding.name), parse)
+    if known is not None:
+        rows = rows.with_dates(known)
+    return Sheet(
+        text.path.name,
+        rows.read_rows,
+        unit=rows.unit,
+        encoding=text.encoding.name,
+        pieces=rows.read_blocks,
+        json=rows,
+    )

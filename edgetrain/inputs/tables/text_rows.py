@@ -12,7 +12,7 @@ from edgetrain.common.phases import track
 from edgetrain.common.text.code_pages import TextEncoding
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.blocks import Row, Rows, split_text
-from edgetrain.inputs.tables.file_bytes import open_bytes
+from edgetrain.inputs.tables.file_bytes import count_bytes, open_bytes
 from edgetrain.inputs.tables.line_limits import TooWide
 from edgetrain.inputs.tables.quotes import split_rows
 
@@ -43,7 +43,7 @@ class TextFile:
 
     def read_pieces(self, separator: str, begin: int) -> Iterator[Rows]:
         """Yield the rows after line `begin`, as blocks where they are regular."""
-        size = self.path.stat().st_size if self.body is None else len(self.body)
+        size = count_bytes(self.path, self.body)
         with self.open() as file:
             # Consume the lines up to `begin`. A quote may continue the last of these rows beyond it, and the caller
             # then needs them.

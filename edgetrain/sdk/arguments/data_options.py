@@ -74,8 +74,9 @@ def check_frame_options(options: DataOptions) -> None:
     for name in options.given():
         if name not in list_combinable("csv"):
             raise UsageError(f"{name}= is not for tables, and the data are DataFrames: leave it out")
-    if options.encoding is not None:
-        raise UsageError("encoding= is not for tables in memory: pass it to the function that reads the file")
+    for name in ("encoding", "sheet"):
+        if getattr(options, name) is not None:
+            raise UsageError(f"{name}= is not for tables in memory: pass it to the function that reads the file")
     if options.labels_from is not None:
         raise UsageError("labels_from= is not for tables in memory: expected a column of labels, and label_column=")
     check_pairs(options)

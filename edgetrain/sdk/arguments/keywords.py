@@ -21,6 +21,7 @@ class PredictOptions(TypedDict, total=False):
     date_order: Literal["day-first", "month-first"] | None
     decimal_mark: Literal["point", "comma"] | None
     encoding: str | None
+    sheet: str | None
     rate: str | float | None
     time_column: str | None
 
@@ -43,6 +44,7 @@ class EvaluateOptions(TypedDict, total=False):
     date_order: Literal["day-first", "month-first"] | None
     decimal_mark: Literal["point", "comma"] | None
     encoding: str | None
+    sheet: str | None
     coco: Path | str | None
     voc: Path | str | None
     yolo: Path | str | None
@@ -72,6 +74,7 @@ class ImportOptions(TypedDict, total=False):
     date_order: Literal["day-first", "month-first"] | None
     decimal_mark: Literal["point", "comma"] | None
     encoding: str | None
+    sheet: str | None
     generate_writers: int | None
     coco: Path | str | None
     voc: Path | str | None
@@ -110,6 +113,7 @@ class UpdateOptions(TypedDict, total=False):
     date_order: Literal["day-first", "month-first"] | None
     decimal_mark: Literal["point", "comma"] | None
     encoding: str | None
+    sheet: str | None
     generate_writers: int | None
     coco: Path | str | None
     voc: Path | str | None
@@ -149,6 +153,7 @@ class SimulateOptions(OtherRunOptions, total=False):
     date_order: Literal["day-first", "month-first"] | None
     decimal_mark: Literal["point", "comma"] | None
     encoding: str | None
+    sheet: str | None
     generate_writers: int | None
     coco: Path | str | None
     voc: Path | str | None

@@ -81,7 +81,7 @@ CASES = {
 }
 #: Those that name the DataFrames themselves, and those that tables have only in files.
 OF_FRAMES = ("csv", "files")
-OF_FILES = ("encoding", "labels_from")
+OF_FILES = ("encoding", "sheet", "labels_from")
 TAKEN = [name for name in DATA_OPTIONS if name in list_combinable("csv") and name not in OF_FILES]
 #: What DataFrames get anyway.
 DEFAULTS = ("header",)
