@@ -139,7 +139,7 @@ class Folder:
         return [*files_below(self.path)] if self.path.is_dir() else [self.path]
 
     @cached_property
-    def tables(self) -> list[Path]:
+    def table_files(self) -> list[Path]:
         """Return the files that are tables."""
         return select_tables(self.files)
 
@@ -154,7 +154,7 @@ class Folder:
         if task is not None and task.kind == "detection":
             return self._boxes
         endings = {path.suffix.lower() for path in self.files}
-        table_endings = {*map(find_table_ending, self.tables)}
+        table_endings = {*map(find_table_ending, self.table_files)}
         declared = None if task is None else find_declared_kind(task)
         # Kinds that the evidence below does not cover, such as sound, are recognised by their endings. Those that they
         # share with tables (`ENDINGS`) do not count.

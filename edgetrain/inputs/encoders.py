@@ -41,12 +41,12 @@ from edgetrain.inputs.refusals import (
     name_unnamed_example,
 )
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.spec import JSON_ENDINGS
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import describe_fault
 
 CSV: Final = "text/csv"
 ARRAY_ENDINGS: Final = (".npy", ".npz")
-JSON_ENDINGS: Final = (".json", ".jsonl", ".ndjson")
 
 
 class LazyExamples(Protocol):

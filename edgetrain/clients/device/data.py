@@ -45,6 +45,7 @@ from edgetrain.datasets.opening import Folder, load_source_module
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.tables.table_files import select_files
 from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.models.runtime.programs import Program
 from edgetrain.notes import has_code
@@ -380,7 +381,7 @@ class DataFolder:
         kind = list_readers(found[0])[0]
         if count := getattr(load_source_module(kind), "count_examples", None):
             return int(count(folder, self._tell))
-        return max(1, sum(file.suffix.lower() in kind.endings for file in folder.files))
+        return max(1, len(select_files(folder.files, kind.endings)))
 
     def _tell(self, notes: Iterable[str]) -> None:
         """Show each note about the data to the owner, unless it is among the recent notes that were shown already."""

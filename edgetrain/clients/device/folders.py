@@ -18,7 +18,7 @@ file how many bytes were answered. With `--resume`, `Answered` stores that on th
 """
 
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -26,7 +26,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.clients.device import video
 from edgetrain.clients.device.answered import Answered, Progress
-from edgetrain.clients.device.growing import JSON_LINES_ENDINGS, GrowingFile
+from edgetrain.clients.device.growing import GrowingFile
 from edgetrain.clients.device.inputs import LOOK_SECONDS, Chunk, Input, InputImage, Notice, Part, Source
 from edgetrain.clients.device.lines import parse_instance
 from edgetrain.clients.device.recordings import CompleteInput, check_options, find_follower, follows_bytes
@@ -34,13 +34,16 @@ from edgetrain.common.text.decoding import LOOKED_AT, is_binary
 from edgetrain.common.text.folders import files_below
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.declarations import find_served_kind
-from edgetrain.inputs.encoders import ARRAY_ENDINGS, JSON_ENDINGS
+from edgetrain.inputs.encoders import ARRAY_ENDINGS
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.decoding import own_formats
 from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.inputs.refusals import as_input_invalid
 from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables.file_bytes import read_beginning
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import TABLES
+from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS, JSON_ENDINGS, JSON_LINES_ENDINGS, TABLES, find_table_ending
+from edgetrain.inputs.tables.table_files import select_tables
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file, read_json_instances
 
@@ -145,10 +148,12 @@ class Files(Source):
         # other `endings`, and keeps them.
         if endings == ENDINGS:
             endings |= {*find_served_kind(predictor.interface).endings} - {".txt"}
-        for path in files_below(self._path, excluded=self._excluded, faults=faults):
+        paths = [*files_below(self._path, excluded=self._excluded, faults=faults)]
+        compressed = _select_compressed_tables(paths) if self._endings == ENDINGS else ()
+        for path in paths:
             name = path.relative_to(self._path).as_posix()
             ending = path.suffix.lower()
-            if ending in endings:
+            if ending in endings or path in compressed:
                 files[name] = path
             elif ending in video.ENDINGS:
                 problems.setdefault(
@@ -178,7 +183,8 @@ class Files(Source):
             # exception is a folder with `--resume`: its texts may still grow before the next start continues them.
             is_finished = (is_last and self._answered is None) or not self._is_watched
             try:
-                yield from self._read(predictor, name, path, before, is_last=is_finished)
+                with as_input_invalid():
+                    yield from self._read(predictor, name, path, before, is_last=is_finished)
             except InputInvalid as error:
                 yield error
         # A file that is read whole is done here. The rest is for one that is followed while it grows.
@@ -211,10 +217,10 @@ class Files(Source):
         self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
     ) -> Iterator[Input]:
         """Yield the input in a new or changed file, in the way that its ending and the version require."""
-        ending = path.suffix.lower()
+        ending = find_table_ending(path)
         # This gives the readers the file's name for their messages, and the user's options.
         origin = InputOrigin(name, self._reading, self._options)
-        if ending in IMAGE_ENDINGS:
+        if path.suffix.lower() in IMAGE_ENDINGS:
             if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
                 raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
             yield InputImage(name, TrustedImage(path.read_bytes()))
@@ -268,8 +274,13 @@ class Files(Source):
 
 
 def _is_binary_file(path: Path) -> bool:
-    with path.open("rb") as file:
-        return is_binary(file.read(LOOKED_AT))
+    return is_binary(read_beginning(path, LOOKED_AT))
+
+
+def _select_compressed_tables(paths: Sequence[Path]) -> set[Path]:
+    """Return the compressed files of a folder that are read."""
+    compressed = [path for path in paths if path.suffix.lower() in COMPRESSED_ENDINGS]
+    return {path for path in select_tables(compressed) if find_table_ending(path) != ".txt"}
 
 
 def _can_follow(predictor: Predictor, path: Path, origin: InputOrigin) -> bool:

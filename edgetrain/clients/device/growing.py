@@ -23,9 +23,10 @@ from edgetrain.clients.device.inputs import Input, Notice
 from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes, is_forecaster
 from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.tables.file_bytes import open_bytes
+from edgetrain.inputs.tables.spec import JSON_LINES_ENDINGS, find_table_ending
 from edgetrain.models.inference.predictor import Predictor
 
-JSON_LINES_ENDINGS: Final = frozenset({".jsonl", ".ndjson"})
 #: How many bytes are compared at each end of what was read.
 KNOWN_BYTES: Final = 4096
 #: The first bytes of a binary recording are not compared: see `_drop_header`.
@@ -56,12 +57,12 @@ class GrowingFile:
         self._origin = origin
         self._before = before
         self._record = record
-        self._is_binary = follows_bytes(predictor) and path.suffix.lower() not in JSON_LINES_ENDINGS
+        self._is_binary = follows_bytes(predictor) and find_table_ending(path) not in JSON_LINES_ENDINGS
         self._begin()
 
     def _begin(self) -> None:
         """Reset the state, so that the file is read from its first byte."""
-        is_json = self._path.suffix.lower() in JSON_LINES_ENDINGS
+        is_json = find_table_ending(self._path) in JSON_LINES_ENDINGS
         self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
         # The number of bytes that were read, and the first and the last `KNOWN_BYTES` of them.
         self._offset = 0
@@ -96,9 +97,9 @@ class GrowingFile:
     def read(self, predictor: Predictor, *, is_last: bool) -> Iterator[Input]:
         """Yield the input in the bytes that were appended since the last call.
 
-        A last line without a line end waits, unless `is_last`.
+        A last line without a line end waits, unless `is_last`. A compressed file is refused until it is complete.
         """
-        with self._path.open("rb") as file:
+        with open_bytes(self._path) as file:
             if self._before is not None:
                 self._continue(predictor, file, self._before)
             # If either end of the part that was read has changed, the file was replaced. Otherwise reading the tail has

@@ -31,10 +31,12 @@ from edgetrain.clients.device.refusals import Refusal, classify_unanswered
 from edgetrain.common.text.code_pages import decode_known
 from edgetrain.common.text.decoding import encoding_of
 from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.encoders import EncodedInputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import make_wrong_input_error
+from edgetrain.inputs.tables.encode import flatten_instances
 from edgetrain.inputs.tables.line_limits import describe_long_line
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
@@ -55,7 +57,7 @@ def parse_instance(
 ) -> Instances | InputInvalid:
     """Read one instance of parsed JSON, or return what is wrong with it."""
     try:
-        inputs = read_instances(predictor, [instance], where=file, first=number, unit=unit)
+        inputs = read_instances(predictor, [_add_gaps(predictor, instance)], where=file, first=number, unit=unit)
     except InputInvalid as error:
         header = instance if isinstance(instance, dict) else None
         refusal = classify_unanswered(str(error), error, predictor.interface, header)
@@ -67,6 +69,17 @@ def parse_instance(
         return Instances(file, unit, (number,), reading.apply(replace(inputs, unit=unit)))
     images = [item for item in inputs if isinstance(item, bytes)]
     return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else images)
+
+
+def _add_gaps(predictor: Predictor, instance: object) -> object:
+    """Return a row with a null for each absent column that had gaps in the training data. Spark writes no nulls."""
+    columns = None if predictor.form is None else predictor.form.columns
+    if columns is None or not isinstance(instance, dict) or instance.keys() >= {*columns.names}:
+        return instance
+    (row,) = flatten_instances([instance], columns.names)
+    present = {plain(str(key)) for key in row}
+    with_gaps = (column.name for column in columns.columns if getattr(column, "gaps", False))
+    return row | {name: None for name in with_gaps if plain(name) not in present}
 
 
 class Lines:

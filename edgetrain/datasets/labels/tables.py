@@ -45,7 +45,9 @@ class FileFinder:
         self._files: dict[str, Path | None] = {}
         for path in paths:
             relative = path.relative_to(folder)
-            for key in {*_list_ends(relative.as_posix()), *_list_ends(relative.with_suffix("").as_posix())}:
+            # A table may name a compressed log as it was called before.
+            names = relative.as_posix(), relative.with_suffix("").as_posix(), strip_table_ending(relative.as_posix())
+            for key in {end for name in {*names} for end in _list_ends(name)}:
                 self._files[key] = None if key in self._files else path
 
     def find(self, text: str, beside: str) -> Path | None:

@@ -40,6 +40,7 @@ from edgetrain.inputs.logs.series_readers import SeriesReaders
 from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
+from edgetrain.inputs.tables.file_bytes import unpack
 from edgetrain.inputs.tables.line_limits import read_piped_text
 from edgetrain.inputs.tables.pieces import read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
@@ -62,8 +63,11 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         body = read_piped_text(file, origin.where)
         table = read_table(Path(origin.where), reading, body, max_columns=origin.options.get("max_columns"))
         return encode_table(settings, table, origin)
+    # A compressed file stays unpacked while this is held.
+    content = unpack(path)
+    size = path.stat().st_size if content is None else content.size
     # Recognising a last row of totals needs all rows, and so does joining sensors.
-    if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
+    if size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
         options = _read_clock_options(origin)
         # The columns that name a row's series. There are none if the table is a single log.

@@ -46,6 +46,7 @@ from edgetrain.inputs.logs.units import find_named_unit, parse_rate
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.file_bytes import read_beginning
 from edgetrain.inputs.tables.headers import number_columns
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
@@ -200,8 +201,7 @@ class LogFollower(Follower):
         """Return whether a file is text with rows nearly in the order of time. Other logs are read whole and sorted."""
         if not sheets.is_text(path):
             return False
-        with path.open("rb") as file:
-            head = file.read(HEAD_BYTES)
+        head = read_beginning(path, HEAD_BYTES)
         encoding, mark = encoding_of(head)
         # The head may end within a line, so its last one is dropped. The rest is encoded again as UTF-8, to which the
         # user's `encoding` no longer applies.

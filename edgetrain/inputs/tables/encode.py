@@ -12,7 +12,7 @@ In messages, `where` names the input, and `words` spells an option as the caller
 in a query. A table's `notes` are remarks for the user, each with the name of its table.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -28,7 +28,6 @@ from edgetrain.inputs import bounds
 from edgetrain.inputs.encoders import (
     ARRAY_ENDINGS,
     CSV,
-    JSON_ENDINGS,
     EncodedInputs,
     InputEncoder,
     Inputs,
@@ -40,10 +39,12 @@ from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instan
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
+from edgetrain.inputs.tables.nested_json import RowFlattener
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.table_files import select_tables
 
 #: A text file beside other tables is a description of them.
 TEXT: Final = ".txt"
@@ -60,9 +61,8 @@ class Encoder(InputEncoder):
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
         """Group a folder's files by format, in order of preference: tables, JSON, arrays, and `.txt` files."""
-        return [
-            select_endings(files, *endings) for endings in ({*ENDINGS} - {TEXT}, JSON_ENDINGS, ARRAY_ENDINGS, [TEXT])
-        ]
+        tables, texts = group_tables(files)
+        return [tables, select_endings(files, *JSON_ENDINGS), select_endings(files, *ARRAY_ENDINGS), texts]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the table in a file, or in the text of a pipe."""
@@ -83,9 +83,8 @@ class Encoder(InputEncoder):
 
     def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
         """Return objects by column name as a table."""
-        return build_table(
-            self.interface, tuple(column.name for column in self.interface.columns), instances, where, first, unit
-        )
+        names = tuple(column.name for column in self.interface.columns)
+        return build_table(self.interface, names, flatten_instances(instances, names), where, first, unit)
 
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file, unread. A pipe is read at once, because finding its table takes several readings."""
@@ -156,6 +155,27 @@ class Encoder(InputEncoder):
         with as_input_invalid():
             reading = self.form.request(origin.reading or Reading())
             return self.form.align_new_rows(read_table(path, reading, body, max_columns=max_columns))
+
+
+def group_tables(files: Sequence[Path]) -> tuple[list[Path], list[Path]]:
+    """Return a folder's tables, and apart from them its `.txt` files. JSON counts only without other tables."""
+    tables = [path for path in select_tables(files) if find_table_ending(path) != TEXT]
+    # Answers are JSON Lines, too, and are often saved beside their input.
+    others = [path for path in tables if find_table_ending(path) not in JSON_ENDINGS]
+    if tables and not others:
+        others = [path for path in files if find_table_ending(path) in JSON_ENDINGS]
+    return others, [path for path in files if find_table_ending(path) == TEXT]
+
+
+def flatten_instances(instances: Sequence[Any], names: Collection[str]) -> list[Any]:
+    """Return JSON objects with their records and lists as the columns with these `names`."""
+    flattener = RowFlattener(names)
+    wanted = {*names}
+
+    def is_flat(row: Mapping[Any, Any]) -> bool:
+        return wanted <= row.keys() and {list, tuple}.isdisjoint(map(type, row.values()))
+
+    return [flattener.flatten(one) if isinstance(one, Mapping) and not is_flat(one) else one for one in instances]
 
 
 def build_table(

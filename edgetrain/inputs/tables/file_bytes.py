@@ -1,6 +1,6 @@
 """Open the bytes of a table's file. Those of a compressed file are its content.
 
-Readers pass over a text several times, and seek in it. So a compressed file is unpacked once, into a `Spool`, which also
+Readers pass over a text several times, and seek in it. So a compressed file is unpacked once, into a `Spool`. That
 proves that it is whole before any row is used. The content lives as long as one of its readers, a holder of `unpack`'s
 result, or the current `keep_parsed_files` block.
 """
@@ -47,11 +47,16 @@ class Content:
             # Checking now refuses a line without an end before it has filled the disk.
             self.longest_line = check_text(parts, str(path))
 
+    @property
+    def size(self) -> int:
+        """The number of its bytes."""
+        return self.starts[-1]
+
     def _store(self, path: Path, parts: Iterator[bytes], max_bytes: int | None, spool: Spool) -> Iterator[bytes]:
         for batch in batched(parts, STORED_PARTS, strict=False):
             self.arrays.append(spool.put(np.frombuffer(b"".join(batch), np.uint8)))
-            self.starts.append(self.starts[-1] + len(self.arrays[-1]))
-            if max_bytes is not None and self.starts[-1] > max_bytes:
+            self.starts.append(self.size + len(self.arrays[-1]))
+            if max_bytes is not None and self.size > max_bytes:
                 raise UnpacksTooLarge(f"{path} has more than {max_bytes:,} bytes when it is unpacked")
             yield from batch
 
@@ -73,7 +78,7 @@ class _ContentReader(io.RawIOBase):
 
     @override
     def seek(self, offset: int, whence: int = io.SEEK_SET, /) -> int:
-        self._position = offset + (0, self._position, self._content.starts[-1])[whence]
+        self._position = offset + (0, self._position, self._content.size)[whence]
         return self._position
 
     @override

@@ -7,7 +7,7 @@ A key may first appear in the last line, so the whole file is parsed before its 
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import count, takewhile
+from itertools import accumulate, count, takewhile
 from types import NoneType
 from typing import Any, Final, Self
 
@@ -59,10 +59,17 @@ class JsonRows:
     dates: tuple[Route, ...] = ()
 
     def with_dates(self, known: Collection[str]) -> Self:
-        """Return the rows with pandas' dates read as such. A `known` column stays as it is: its task says what it is."""
+        """Return the rows with pandas' dates read as such. Of a `known` column, the task says what it is."""
         names = {*map(plain, known)}
         unknown = (route for route in self.routes if plain(name_route(route)) not in names)
         return replace(self, dates=tuple(filter(self._has_dates, unknown)))
+
+    def number_from_zero(self) -> Self:
+        """Return the rows with their positions as their numbers, as the instances of a request have them."""
+        starts = accumulate((len(lines) for lines, _ in self.pieces), initial=0)
+        numbered = zip(starts, self.pieces, strict=False)
+        pieces = [(start + np.arange(len(lines)), columns) for start, (lines, columns) in numbered]
+        return replace(self, pieces=pieces, unit="row")
 
     def read_rows(self) -> Iterator[Row]:
         """Yield the names as row 0, and then all rows."""

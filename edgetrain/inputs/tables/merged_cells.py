@@ -1,7 +1,7 @@
 """Give the merged cells of a sheet their values.
 
-The header is found first, while a merged title is still a single cell. `join_header_rows` then reads a header of several
-rows, and `fill_rows` fills the ranges below it. Positions count from 0, so a row's number is its position plus 1.
+The header is found first, while a merged title is still a single cell. `join_header_rows` then reads a header of
+several rows, and `fill_rows` fills the ranges below it. Positions count from 0, and the numbers of rows from 1.
 """
 
 from collections import Counter
@@ -54,8 +54,8 @@ def join_header_rows(sheet: Worksheet, header: Header, known: Collection[str]) -
 def fill_rows(where: str, sheet: Worksheet, header: Header) -> Sequence[Sequence[Cell]]:
     """Return the sheet's rows, with the value of each range below the header in all of its cells.
 
-    Only a row with a further value of its own is filled. So a footnote stays a remark, a row that is merged with the one
-    above stays empty, and a range beyond the table costs nothing.
+    Only a row with a further value of its own is filled. So a footnote stays a remark, a row that is merged with the
+    one above stays empty, and a range beyond the table costs nothing.
 
     Raises:
         DataFileInvalid: many ranges overlap.

@@ -6,7 +6,7 @@ list of texts is one text, with semicolons between its entries. Any other list i
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from itertools import chain
+from itertools import accumulate, chain
 from types import NoneType
 from typing import Any, Final
 
@@ -58,25 +58,36 @@ def name_route(route: Route) -> str:
     return ".".join(map(str, route))
 
 
-def flatten_row(row: Mapping[Any, Any], names: Collection[str], above: str = "") -> dict[Any, Any]:
-    """Return one row with the records and lists flattened from which some of these `names` of columns come.
+class RowFlattener:
+    """Flattens single rows for a task whose columns have these `names`.
 
-    A record or a list that is null or empty has a gap for each of its columns, and a record has one for each field that
-    it lacks, because Spark writes no nulls.
+    A record or a list that is null or empty has a gap for each of its columns. A record also has one for each field
+    that it lacks, because Spark writes no nulls.
     """
-    flat = {}
-    for key, value in row.items():
-        name = f"{above}{key}"
-        below = [one for one in names if one.startswith(f"{name}.")]
-        if below and name not in names and isinstance(value, Mapping | list | tuple | NoneType):
-            is_list = isinstance(value, list | tuple) and len(value) > 0
-            inner = flatten_row(dict(enumerate(value)) if is_list else dict(value or {}), below, f"{name}.")
-            flat |= inner if is_list else dict.fromkeys(one for one in below if one not in row) | inner
-        elif isinstance(value, list | tuple) and all(isinstance(entry, str | NoneType) for entry in value):
-            flat[name] = _join(value)
-        else:
-            flat[name] = value
-    return flat
+
+    def __init__(self, names: Collection[str]) -> None:
+        self._names = {*names}
+        # The name of each record or list -> a gap for each of its columns.
+        self._gaps = defaultdict[str, dict[str, None]](dict)
+        for name in names:
+            for above in accumulate(name.split(".")[:-1], "{}.{}".format):
+                self._gaps[above][name] = None
+
+    def flatten(self, row: Mapping[Any, Any], above: str = "") -> dict[Any, Any]:
+        """Return a row without the records and lists from which the task's columns come."""
+        flat = {}
+        inner = {}
+        for key, value in row.items():
+            name = f"{above}{key}" if above else key
+            is_list = isinstance(value, list | tuple)
+            if name in self._gaps and name not in self._names and (is_list or isinstance(value, Mapping | NoneType)):
+                if not (is_list and value):
+                    inner |= self._gaps[name]
+                inner |= self.flatten(dict(enumerate(value) if is_list else value or {}), f"{name}.")
+            else:
+                is_texts = is_list and all(isinstance(entry, str | NoneType) for entry in value)
+                flat[name] = _join(value) if is_texts else value
+        return inner | flat
 
 
 def _find_shapes(cells: Sequence[Any]) -> set[str | int]:

@@ -23,7 +23,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain, islice, takewhile
 from pathlib import Path
-from typing import Final, Self, cast
+from typing import TYPE_CHECKING, Final, Self, cast
 
 import numpy as np
 
@@ -46,10 +46,13 @@ from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.quotes import JoinedCells
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.sheet_choice import choose_worksheet
-from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, read_sheets
+from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, make_json_sheet, read_sheets
 from edgetrain.inputs.tables.table import Table, describe_rows
 from edgetrain.inputs.tables.totals import Totals, without_totals
 from edgetrain.inputs.tables.typed_csv import SEPARATOR_BY_MARK, TypedCsv, recognise_typed_csv
+
+if TYPE_CHECKING:
+    from edgetrain.inputs.tables.json_rows import JsonRows
 
 #: The memory that a short cell takes in an array of text.
 CELL_BYTES: Final = 16
@@ -212,14 +215,9 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
     if body is None and (typed := recognise_typed_csv(path)) is not None:
         return _find_typed_csv_layout(path, typed, names)
-    # A log's clock is read by the rules for logs.
-    sheets = read_sheets(
-        path, reading.encoding, {*names, *words}, body,
-        max_columns=max_columns, sheet=reading.sheet, finds_dates=not reading.is_log,
-    )  # fmt: skip
+    sheets = read_sheets(path, reading.encoding, {*names, *words}, body, max_columns=max_columns, sheet=reading.sheet)
     if sheets and (json := sheets[0].json) is not None:
-        layout = _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
-        return replace(layout, notes=tuple((remark, f"{path.name}, {name}") for remark, name in json.left_out))
+        return _find_json_layout(path, json, sheets[0].encoding, reading, names)
     if body is None and is_parquet(path):
         return _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
     if reading.texts and sheets and sheets[0].separator and _has_only_text(sheets[0], reading):
@@ -270,6 +268,17 @@ def _find_typed_csv_layout(path: Path, typed: TypedCsv, known: Collection[str]) 
     sheets = [sheet for sheet in read_sheets(path, None, known, is_typed=True) if sheet.separator in separators]
     sheet = sheets[0] if len(sheets) == 1 else choose_sheet(str(path), sheets, known)[0]
     return _make_typed_layout(path, sheet, known, has_names=typed.has_names)
+
+
+def _find_json_layout(path: Path, rows: "JsonRows", encoding: str, reading: Reading, known: Collection[str]) -> Layout:
+    if reading.measured is not None:
+        rows = rows.number_from_zero()
+    # A log's clock is read by the rules for logs.
+    elif not reading.is_log:
+        rows = rows.with_dates(known)
+    sheet = make_json_sheet(path, rows, encoding)
+    layout = _make_typed_layout(path, sheet, known, has_names=reading.header is not False)
+    return replace(layout, notes=tuple((remark, f"{path.name}, {name}") for remark, name in rows.left_out))
 
 
 def _make_typed_layout(path: Path, sheet: Sheet, known: Collection[str], *, has_names: bool) -> Layout:

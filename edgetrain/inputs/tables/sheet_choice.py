@@ -75,7 +75,7 @@ def _describe(sheet: Sheet, top: list[Row], known: Collection[str]) -> _Candidat
 
 
 def _may_be_table(other: _Candidate, table: _Candidate, wanted: Collection[str], *, max_lacking: int) -> bool:
-    """Return whether a sheet has the header of the `table`, or else nearly its columns and too many rows for a summary."""
+    """Return whether a sheet has the `table`'s header, or nearly its columns and too many rows for a summary."""
     if other.names == table.names:
         return True
     names = {*other.names} - {""}

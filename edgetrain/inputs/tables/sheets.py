@@ -96,7 +96,6 @@ def read_sheets(
     max_columns: int | None = None,
     is_typed: bool = False,
     sheet: str | None = None,
-    finds_dates: bool = False,
 ) -> list[Sheet]:
     """Return a file's sheets. Text gives one sheet for each possible separator.
 
@@ -104,7 +103,7 @@ def read_sheets(
     With `body`, which has to be text, `path` is only a name.
     A file that `is_typed` was written by Edgetrain (`typed_csv.py`), and so is known to be text, whichever characters
     its cells have.
-    `sheet` chooses one of a workbook. With `finds_dates`, JSON's milliseconds are dates in columns that are not `known`.
+    `sheet` chooses one of a workbook.
 
     Raises:
         TooWide: text has more than `max_columns`, or than any table may have.
@@ -137,7 +136,7 @@ def read_sheets(
     text_encoding = find_table_encoding(path, body, encoding, known)
     text = TextFile(path, body, text_encoding, max_columns or limits.MAX_TABLE_COLUMNS)
     if body is None and not is_typed and _is_json(path, start := decode_beginning(beginning)):
-        return [_read_json(text, start, known if finds_dates else None)]
+        return [_read_json(text, start)]
     # Only a line with that many characters can have too many columns, so most files are spared this pass.
     if longest_line >= text.max_columns:
         with text.open() as lines:
@@ -194,19 +193,13 @@ def _is_json(path: Path, beginning: str) -> bool:
     return ending not in ENDINGS and JSON_OBJECT.match(beginning) is not None
 
 
-def _read_json(text: TextFile, beginning: str, known: Collection[str] | None) -> Sheet:
-    """Return the rows of JSON. Unless `known` is None, pandas' dates are recognised in all other columns."""
+def _read_json(text: TextFile, beginning: str) -> Sheet:
     from edgetrain.inputs.tables.json_rows import parse_json_rows
 
     parse = partial(parse_json_rows, text, is_list=JSON_LIST.match(beginning) is not None)
-    rows = recall(text.path, ("its JSON", text.encoding.name), parse)
-    if known is not None:
-        rows = rows.with_dates(known)
-    return Sheet(
-        text.path.name,
-        rows.read_rows,
-        unit=rows.unit,
-        encoding=text.encoding.name,
-        pieces=rows.read_blocks,
-        json=rows,
-    )
+    return make_json_sheet(text.path, recall(text.path, ("its JSON", text.encoding.name), parse), text.encoding.name)
+
+
+def make_json_sheet(path: Path, rows: "JsonRows", encoding: str) -> Sheet:
+    """Return the rows of a JSON file as a sheet."""
+    return Sheet(path.name, rows.read_rows, unit=rows.unit, encoding=encoding, pieces=rows.read_blocks, json=rows)

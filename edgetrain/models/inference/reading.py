@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.common.bounded_reads import read_file_or_pipe
+from edgetrain.common.bounded_reads import MAX_PIPE_BYTES, read_stream
 from edgetrain.common.text.content_types import find_charset
 from edgetrain.common.text.decoding import decode
 from edgetrain.common.text.json_text import JsonInvalid, parse_json
@@ -28,7 +28,7 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs import bounds
 from edgetrain.inputs.arrays.encode import ensure_batch_axis, load_array, parse_numbers
-from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, JSON_ENDINGS, InputEncoder, Inputs, Recordings, TableFile
+from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, InputEncoder, Inputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.images.spec import IMAGES
@@ -39,9 +39,12 @@ from edgetrain.inputs.refusals import (
 )
 from edgetrain.inputs.registry import describe_media_types, list_media_types
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.file_bytes import open_bytes
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.table_files import JSON_LINES, has_json_rows
 from edgetrain.models.inference.predictor import Predictor, open_encoder
 
 JSON: Final = "application/json"
@@ -190,7 +193,10 @@ def read_input_file(
         if ending in ARRAY_ENDINGS:
             with path.open("rb") as file:
                 return ensure_batch_axis(interface, load_array(file, str(path)))
-        if ending in JSON_ENDINGS:
+        with as_input_invalid():
+            is_json = find_table_ending(path) in JSON_ENDINGS
+            is_table = is_json and encoder.kind.reads_tables and path.is_file() and has_json_rows(path)
+        if is_json and not is_table:
             inputs = parse_instances(interface, read_json_instances(path), where=str(path))
             return encoder.apply_options(inputs, origin)
         if is_image_file(path):
@@ -217,9 +223,9 @@ def _extract_instances(document: Any, where: str) -> list[Any]:
 
 def read_json_instances(path: Path) -> list[Any]:
     """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
-    with as_input_invalid():
-        text = decode(read_file_or_pipe(path), str(path))
-    if path.suffix.lower() != ".json":
+    with as_input_invalid(), open_bytes(path) as file:
+        text = decode(file.read() if path.is_file() else read_stream(file, MAX_PIPE_BYTES), str(path))
+    if find_table_ending(path) != ".json" or JSON_LINES.match(text):
         lines = enumerate(text.split("\n"), 1)
         return [_parse_json_text(line, f"{path}, line {number}") for number, line in lines if line.strip()]
     document = _parse_json_text(text, str(path))

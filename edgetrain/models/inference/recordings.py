@@ -45,7 +45,7 @@ from edgetrain.inputs.encoders import (
 )
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_option
-from edgetrain.inputs.tables.encode import TEXT, build_table
+from edgetrain.inputs.tables.encode import build_table, flatten_instances, group_tables
 from edgetrain.inputs.tables.table import Table
 
 #: A key of JSON rows becomes a column if the task has that column, or if at least this share of the rows has the key.
@@ -62,12 +62,8 @@ class RecordingEncoder(InputEncoder):
         Of a folder, only the first group that is not empty is read. Text files come last, because next to other files
         they usually only describe them.
         """
-        endings = {*self.kind.endings}
-        return [
-            select_endings(files, *endings - {TEXT}),
-            *super().group_files(files),
-            select_endings(files, *endings & {TEXT}),
-        ]
+        own, texts = group_tables(files) if self.kind.reads_tables else (select_endings(files, *self.kind.endings), [])
+        return [own, *super().group_files(files), texts]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file as a recording."""
@@ -121,10 +117,11 @@ class RecordingEncoder(InputEncoder):
                     for row, one in named.items()
                 ]
             )
-        counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
         # The keys of an example row are the task's columns. `gaps` has a None for each column, which a row's own values
         # replace.
         known = find_served_settings(self.interface).make_example() or {}
+        instances = flatten_instances(instances, [*known])
+        counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
         gaps = {
             str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances) or key in known
         }

@@ -44,7 +44,7 @@ from edgetrain.inputs.images.decoding import OwnImage, read_pixels
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.tables.headers import number_columns
 from edgetrain.inputs.tables.reading import DECIMAL_MARKS
-from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS, ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, hash_for_name, make_tag, recognise_typed_csv
 from edgetrain.models.inference.predictor import Predictor
@@ -85,7 +85,7 @@ def convert_examples(
     items = [*rows] if isinstance(rows, list | tuple) else [rows]
     if not items:
         raise InputInvalid(f"there are no examples: expected {EXPECTED}")
-    if all(isinstance(item, str | PathLike) and Path(item).suffix.lower() in LABELLED for item in items):
+    if all(isinstance(item, str | PathLike) and find_table_ending(Path(item)) in LABELLED for item in items):
         return _copy_labelled_files(items, labels)
     if all(isinstance(item, str | PathLike | bytes) for item in items):
         return _sort_into_classes(items, labels, predictor)
@@ -130,14 +130,18 @@ def name_typed_csv(header: bytes, suffix: str) -> str:
 def _copy_labelled_files(paths: Sequence[Any], labels: Any) -> ExampleFiles:
     if labels is not None:
         raise InputInvalid(f"{paths[0]} has to contain its labels: leave out the argument")
-    endings = [Path(path).suffix.lower() for path in paths]
+    endings = [find_table_ending(Path(path)) for path in paths]
     files = {}
     for path, ending in zip(paths, endings, strict=True):
         body = read_bytes(path)
         # A typed CSV file is one that Edgetrain has written. Readers recognise it by a tag in its name, so the copy's
         # name needs that tag, too.
         typed = recognise_typed_csv(from_home(Path(path)))  # such as one that `device run --keep` has stored
-        name = name_by_content(body) + ending if typed is None else name_typed_csv(typed.header, hash_for_name(body))
+        suffix = Path(path).suffix.lower()
+        whole_ending = ending + suffix if suffix in COMPRESSED_ENDINGS else ending
+        name = (
+            name_by_content(body) + whole_ending if typed is None else name_typed_csv(typed.header, hash_for_name(body))
+        )
         files[name] = body
     return ExampleFiles(_require_one_format({LABELLED[ending] for ending in endings}), files)
 

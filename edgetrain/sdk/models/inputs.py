@@ -49,6 +49,7 @@ from edgetrain.inputs.refusals import (
 )
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, parse_instances, read_input_file, takes_option
 from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
@@ -161,7 +162,9 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         if others:
             notes.append(f"Skipped files: {len(others):,} ({listed(others)})")
     for_logs = _select_log_options(options)
-    is_long = sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
+    # The size of a compressed file does not show how long it is.
+    is_compressed = any(file.suffix.lower() in COMPRESSED_ENDINGS for file in files)
+    is_long = is_compressed or sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
     read = [
         read_input_file(
             encoder.interface, encoder.form, file, Reading.from_options(options), for_logs, is_streamed=is_long

@@ -27,6 +27,7 @@ from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
+from edgetrain.inputs.tables.table_files import select_files
 from edgetrain.sdk.arguments.data_options import check_frame_options
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.files.new_task import choose_file, note_hidden_module, write_task
@@ -146,7 +147,7 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
         # import, its reader then finds the labels, or says what is wrong.
         if name is not None:
             named = _get_named_kind(name)
-            has_files = any(path.suffix.lower() in named.endings for path in folder.files)
+            has_files = bool(select_files(folder.files, named.endings))
             if has_files or (named is IMAGES and folder.image_files):
                 formats.append(named.formats[0].name)
     contents = list_formats()[formats[0]].contents

@@ -28,7 +28,8 @@ from edgetrain.contracts.prediction_files import FileRefusal, SentFile
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy, UsageError
 from edgetrain.inputs.bounds import MAX_NON_ROW_LINES, count_lines
 from edgetrain.inputs.encoders import EncodedInputs
-from edgetrain.inputs.refusals import TOO_LARGE
+from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid
+from edgetrain.inputs.tables.file_bytes import UnpacksTooLarge, open_bytes, unpack
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, read_input_file, takes_option
@@ -133,12 +134,19 @@ def _encode(model: ServedModel, sent: SentFile, deadline: float) -> Iterator[Enc
     """Yield the file's examples in batches. Raise `InputInvalid` if they are invalid, too many, or take too long."""
     path = Path(sent.name)
     encoder = model.encoder
+    # A compressed file has the limit of any other. It stays unpacked while `content` is held.
+    with as_input_invalid():
+        try:
+            content = unpack(path, limits.PREDICTION_FILE_BYTES)
+        except UnpacksTooLarge as error:
+            raise _too_large(f"has more than {limits.PREDICTION_FILE_BYTES:,} bytes when it is unpacked") from error
     # A table gets an answer for each row, so its lines show at once that there are too many.
     if model.interface.columns:
-        _check_count(count_lines(path.read_bytes()) - MAX_NON_ROW_LINES)
+        with open_bytes(path) as opened:
+            _check_count(count_lines(opened.read()) - MAX_NON_ROW_LINES)
     reading = Reading.from_options(ReadingOptions(**sent.model_dump(include={*QUERY_READING})))
     for_logs = sent.model_dump(include={"rate"}, exclude_none=True)
-    is_long = sent.size > MAX_WHOLE_BYTES
+    is_long = (sent.size if content is None else content.size) > MAX_WHOLE_BYTES
     inputs = read_input_file(model.interface, encoder.form, path, reading, for_logs, is_streamed=is_long)
     for name in sent.model_dump(include={*OPTIONS}, exclude_none=True):
         if not takes_option(encoder, inputs, name):

@@ -15,7 +15,7 @@ import type { ChosenFile } from "./file_service";
 import type { InputColumn, ServedTask } from "./responses";
 import { sampleArray } from "./samples";
 
-export const TABLE_FILES = ".csv,.tsv,.txt,.xlsx,.xls,.ods,text/csv";
+export const TABLE_FILES = ".csv,.tsv,.txt,.xlsx,.xls,.ods,.json,.jsonl,.ndjson,.gz,.bz2,.xz,.zst,.zip,text/csv";
 
 /** An input that the user has given. It is read when it is needed, and again for each further answer. */
 export interface Given {

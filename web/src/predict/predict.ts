@@ -483,7 +483,7 @@ class Trial {
   ): void {
     const { task } = this;
     const [only] = answers.length === 1 ? answers : [];
-    const name = `${file?.replace(/\.\w+$/, "") ?? task.task}-predictions.csv`;
+    const name = `${file?.replace(/\.\w+(\.(gz|bz2|xz|zst|zip))?$/, "") ?? task.task}-predictions.csv`;
     const save = this.screen.button("Save as CSV", async () => saveFile(name, writeCsv(), "text/csv"));
     const what = only ? (file ?? "") : `${count}${file === null ? "" : ` of ${file}`}`;
     this.#announce(`${what ? `${what} answered` : "Answered"} by version ${version}`, only);
