@@ -1,6 +1,7 @@
 """Write small workbooks in the format of spreadsheet programs."""
 
 import zipfile
+from collections.abc import Sequence
 from pathlib import Path
 from xml.sax.saxutils import escape
 
@@ -13,8 +14,10 @@ PACKAGE = "http://schemas.openxmlformats.org/package/2006"
 TYPES = "application/vnd.openxmlformats-officedocument.spreadsheetml"
 
 
-def write_workbook(path: Path, **sheets: list[list[object]]) -> None:
-    """Write sheets with numbers, text and empty cells (None)."""
+def write_workbook(
+    path: Path, states: dict[str, str] | None = None, merged: Sequence[str] = (), /, **sheets: list[list[object]]
+) -> None:
+    """Write sheets with numbers, text and empty cells (None). `states` hide some, and all have the `merged` ranges."""
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as book:
         parts = "".join(
             f'<Override PartName="/xl/worksheets/sheet{at}.xml" ContentType="{TYPES}.worksheet+xml"/>'
@@ -32,12 +35,17 @@ def write_workbook(path: Path, **sheets: list[list[object]]) -> None:
             "xl/_rels/workbook.xml.rels",
             _relations([("worksheet", f"worksheets/sheet{at}.xml") for at in range(1, len(sheets) + 1)]),
         )
-        entries = "".join(f'<sheet name="{name}" sheetId="{at}" r:id="r{at}"/>' for at, name in enumerate(sheets, 1))
+        entries = "".join(
+            f'<sheet name="{name}" sheetId="{at}" state="{(states or {}).get(name, "visible")}" r:id="r{at}"/>'
+            for at, name in enumerate(sheets, 1)
+        )
+        ranges = "".join(f'<mergeCell ref="{cells}"/>' for cells in merged)
+        ranges = ranges and f"<mergeCells>{ranges}</mergeCells>"
         book.writestr("xl/workbook.xml", f"<workbook {NAMES}><sheets>{entries}</sheets></workbook>")
         for at, rows in enumerate(sheets.values(), 1):
             lines = "".join(f'<row r="{line}">{"".join(map(_cell, cells))}</row>' for line, cells in enumerate(rows, 1))
             book.writestr(
-                f"xl/worksheets/sheet{at}.xml", f"<worksheet {NAMES}><sheetData>{lines}</sheetData></worksheet>"
+                f"xl/worksheets/sheet{at}.xml", f"<worksheet {NAMES}><sheetData>{lines}</sheetData>{ranges}</worksheet>"
             )
 
 
@@ -64,6 +72,11 @@ def write_open_document(path: Path, rows: list[list[object]]) -> None:
 
 
 def _open_cell(value: object) -> str:
+    """A pair is a value and the number of its merged rows, and None is a cell that it covers."""
+    if value is None:
+        return "<table:covered-table-cell/>"
+    if isinstance(value, tuple):
+        return _open_cell(value[0]).replace(" ", f' table:number-rows-spanned="{value[1]}" ', 1)
     if isinstance(value, str):
         return f'<table:table-cell office:value-type="string"><text:p>{escape(value)}</text:p></table:table-cell>'
     return f'<table:table-cell office:value-type="float" office:value="{value}"/>'

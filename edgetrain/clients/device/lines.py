@@ -36,8 +36,8 @@ from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.encoders import EncodedInputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import make_wrong_input_error
-from edgetrain.inputs.tables.encode import flatten_instances
 from edgetrain.inputs.tables.line_limits import describe_long_line
+from edgetrain.inputs.tables.nested import flatten_row, list_fields
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.predictor import Predictor
@@ -76,10 +76,10 @@ def _add_gaps(predictor: Predictor, instance: object) -> object:
     columns = None if predictor.form is None else predictor.form.columns
     if columns is None or not isinstance(instance, dict) or instance.keys() >= {*columns.names}:
         return instance
-    (row,) = flatten_instances([instance], columns.names)
+    row = flatten_row(instance, list_fields(columns.names))
     present = {plain(str(key)) for key in row}
     with_gaps = (column.name for column in columns.columns if getattr(column, "gaps", False))
-    return row | {name: None for name in with_gaps if plain(name) not in present}
+    return {**row, **{name: None for name in with_gaps if plain(name) not in present}}
 
 
 class Lines:

@@ -51,6 +51,7 @@ def find_compressed_copies(files: Mapping[str, Path]) -> list[str]:
     Raises:
         DataFileInvalid: a compressed file is damaged.
     """
+    files = {name: path for name, path in files.items() if path.is_file()}
     compressed = {name for name, path in files.items() if path.suffix.lower() in COMPRESSED_ENDINGS}
     # Line ends are ignored, because unpacking may change them.
     alike = defaultdict[bytes, list[str]](list)

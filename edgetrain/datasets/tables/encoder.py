@@ -30,7 +30,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.tables.cells import clip_to_float32
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
-from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.columns import Columns, Date, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
 from edgetrain.inputs.tables.labels import skip_new_classes
@@ -201,7 +201,10 @@ class TableEncoder:
         if self.form.columns is None and (outside := first_outside(x, self._task.x_range)) is not None:
             cell = table.cell(outside[0], places[outside[1]])
             raise DataFileInvalid(f"{cell}: expected {expected_number(self._task.x_range)}")
-        _note_rounding(table, places)
+        # A date may be a number of milliseconds, which is not rounded.
+        declared = self.form.columns.columns if self.form.columns else ()
+        dates = {table.find(column.name) for column in declared if isinstance(column, Date)}
+        _note_rounding(table, [place for place in places if place not in dates])
         self._check_clocks(table, places)
         return x
 

@@ -203,6 +203,7 @@ def survey_tables(
                 for position in places
                 if not table.names[position] and not table.numbers(position).gaps.all()
             }
+            left_out |= table.left_out
         if client_place is None:
             client_names.add(client)
         else:

@@ -12,7 +12,7 @@ In messages, `where` names the input, and `words` spells an option as the caller
 in a query. A table's `notes` are remarks for the user, each with the name of its table.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -39,7 +39,7 @@ from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instan
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
-from edgetrain.inputs.tables.nested_json import RowFlattener
+from edgetrain.inputs.tables.nested import flatten_row, join_texts, list_fields
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
@@ -83,8 +83,9 @@ class Encoder(InputEncoder):
 
     def parse_objects(self, instances: Sequence[Any], where: str, first: int, unit: str, /) -> Inputs:
         """Return objects by column name as a table."""
-        names = tuple(column.name for column in self.interface.columns)
-        return build_table(self.interface, names, flatten_instances(instances, names), where, first, unit)
+        return build_table(
+            self.interface, tuple(column.name for column in self.interface.columns), instances, where, first, unit
+        )
 
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file, unread. A pipe is read at once, because finding its table takes several readings."""
@@ -167,17 +168,6 @@ def group_tables(files: Sequence[Path]) -> tuple[list[Path], list[Path]]:
     return others, [path for path in files if find_table_ending(path) == TEXT]
 
 
-def flatten_instances(instances: Sequence[Any], names: Collection[str]) -> list[Any]:
-    """Return JSON objects with their records and lists as the columns with these `names`."""
-    flattener = RowFlattener(names)
-    wanted = {*names}
-
-    def is_flat(row: Mapping[Any, Any]) -> bool:
-        return wanted <= row.keys() and {list, tuple}.isdisjoint(map(type, row.values()))
-
-    return [flattener.flatten(one) if isinstance(one, Mapping) and not is_flat(one) else one for one in instances]
-
-
 def build_table(
     interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int, unit: str
 ) -> Table:
@@ -188,11 +178,13 @@ def build_table(
     # [columns, rows], because a `Table` stores its cells by column.
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
+    fields = list_fields(names)
     unused_keys = dict[str, None]()
-    for number, instance in enumerate(instances):
+    for number, given in enumerate(instances):
         row = f"{where}, {unit} {first + number}"
-        if not isinstance(instance, Mapping):
+        if not isinstance(given, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
+        instance = flatten_row(given, fields)
         # The object's key for each column. Usually the keys are exactly the names, and need no matching.
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
@@ -228,8 +220,10 @@ def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: s
 def _convert_cell(value: Any, row: str, name: str) -> Any:
     """Return a value as a plain Python scalar, or as text if it is an integer beyond int64.
 
-    Refuse lists and objects.
+    A list of texts becomes one text. Refuse other lists and objects.
     """
+    if isinstance(value, list | tuple) and all(isinstance(item, str | None) for item in value):
+        return join_texts(value)
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
     if isinstance(value, np.generic):

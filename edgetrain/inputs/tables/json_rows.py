@@ -5,7 +5,7 @@ A key may first appear in the last line, so the whole file is parsed before its 
 """
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate, count, takewhile
 from types import NoneType
@@ -48,14 +48,14 @@ class JsonRows:
         routes: where the values of each column are in a row.
         pieces: the numbers of consecutive rows, and the columns in which they have values.
         unit: what these numbers count.
-        left_out: pairs of a remark and the name of a column.
+        left_out: the reason for each column that is left out.
         dates: the columns whose numbers are milliseconds since 1970, and are read as dates.
     """
 
     routes: Sequence[Route]
     pieces: Sequence[tuple[Array, dict[Route, Array | SpooledArray]]]
     unit: str
-    left_out: Sequence[tuple[str, str]]
+    left_out: Mapping[str, str]
     dates: tuple[Route, ...] = ()
 
     def with_dates(self, known: Collection[str]) -> Self:
@@ -140,7 +140,7 @@ def parse_json_rows(text: TextFile, spool: Spool, *, is_list: bool) -> JsonRows:
         pieces.append((np.array(numbers), columns))
     if rows == 1 and not is_list and _are_whole_columns(records[0]):
         raise DataFileInvalid(f"{text.path} is one object without a single value: {EXPECTED}")
-    left_out = [(remark, name_route(route)) for route, remark in flattener.left_out.items()]
+    left_out = {name_route(route): reason for route, reason in flattener.left_out.items()}
     return JsonRows([*filter(flattener.is_column, routes)], pieces, unit, left_out)
 
 

@@ -1,20 +1,22 @@
-"""Turn the records and lists in JSON rows into columns.
+"""Turn the records and lists of a JSON file into columns, with the names that `nested.py` explains.
 
-The field `b` of a record `a` is the column `a.b`. Lists of numbers of one length give `usage.0`, `usage.1` and so on. A
-list of texts is one text, with semicolons between its entries. Any other list is left out.
+The rows come in pieces, and only all of them show whether a column's lists have one length. Lists that give no columns
+are left out.
 """
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from itertools import accumulate, chain
+from itertools import chain
 from types import NoneType
 from typing import Any, Final
 
-LIST_SEPARATOR: Final = ";"
-#: The remarks on columns that are left out.
-UNEVEN_LISTS: Final = "Skipped columns whose lists of numbers differ in length"
-OTHER_LISTS: Final = "Skipped columns whose lists have neither only numbers nor only texts"
-MIXED: Final = "Skipped columns that mix single values, lists and records"
+from edgetrain.inputs.tables.nested import join_texts
+from edgetrain.notes import Note
+
+#: The reasons why a column is left out.
+UNEVEN_LISTS: Final = Note("its lists of numbers differ in length", "unusable_column")
+OTHER_LISTS: Final = Note("its lists have neither only numbers nor only texts", "unusable_column")
+MIXED: Final = Note("it mixes single values, lists and records", "unusable_column")
 
 #: The keys and positions that lead to a value.
 Route = tuple[str | int, ...]
@@ -24,9 +26,9 @@ class Flattener:
     """Flattens consecutive pieces of a file's rows, and remembers what each of their columns has had."""
 
     def __init__(self) -> None:
-        #: The columns that are left out with all below them, and the remark on each.
+        #: The columns that are left out with all below them, and the reason for each.
         self.left_out: dict[Route, str] = {}
-        # A shape is "record", "value", the length of a list of numbers, or `OTHER_LISTS`.
+        # A shape is "record", "value", the length of a list of numbers, or "other lists".
         self._shapes = defaultdict[Route, set[str | int]](set)
 
     def flatten(self, records: Sequence[Mapping[str, Any]], above: Route = ()) -> Iterator[tuple[Route, list[Any]]]:
@@ -36,12 +38,12 @@ class Flattener:
             cells = [record.get(key) for record in records]
             shapes = self._shapes[route]
             shapes |= _find_shapes(cells)
-            if len(shapes) > 1 or OTHER_LISTS in shapes:
+            if len(shapes) > 1 or "other lists" in shapes:
                 self.left_out[route] = _explain(shapes)
             elif shapes == {"record"}:
                 yield from self.flatten([cell or {} for cell in cells], route)
             elif shapes <= {"value"}:
-                yield route, [_join(cell) if isinstance(cell, list) else cell for cell in cells]
+                yield route, [join_texts(cell) if isinstance(cell, list) else cell for cell in cells]
             else:
                 for at in range(int(next(iter(shapes)))):
                     yield (*route, at), [cell[at] if cell else None for cell in cells]
@@ -58,38 +60,6 @@ def name_route(route: Route) -> str:
     return ".".join(map(str, route))
 
 
-class RowFlattener:
-    """Flattens single rows for a task whose columns have these `names`.
-
-    A record or a list that is null or empty has a gap for each of its columns. A record also has one for each field
-    that it lacks, because Spark writes no nulls.
-    """
-
-    def __init__(self, names: Collection[str]) -> None:
-        self._names = {*names}
-        # The name of each record or list -> a gap for each of its columns.
-        self._gaps = defaultdict[str, dict[str, None]](dict)
-        for name in names:
-            for above in accumulate(name.split(".")[:-1], "{}.{}".format):
-                self._gaps[above][name] = None
-
-    def flatten(self, row: Mapping[Any, Any], above: str = "") -> dict[Any, Any]:
-        """Return a row without the records and lists from which the task's columns come."""
-        flat = {}
-        inner = {}
-        for key, value in row.items():
-            name = f"{above}{key}" if above else key
-            is_list = isinstance(value, list | tuple)
-            if name in self._gaps and name not in self._names and (is_list or isinstance(value, Mapping | NoneType)):
-                if not (is_list and value):
-                    inner |= self._gaps[name]
-                inner |= self.flatten(dict(enumerate(value) if is_list else value or {}), f"{name}.")
-            else:
-                is_texts = is_list and all(isinstance(entry, str | NoneType) for entry in value)
-                flat[name] = _join(value) if is_texts else value
-        return inner | flat
-
-
 def _find_shapes(cells: Sequence[Any]) -> set[str | int]:
     """Return the shapes of a column's cells. A null and an empty list have none, and a list of texts is a value."""
     types = {*map(type, cells)} - {NoneType}
@@ -102,15 +72,11 @@ def _find_shapes(cells: Sequence[Any]) -> set[str | int]:
         elif entries <= {int, float, bool}:
             shapes.update(map(len, lists))
         else:
-            shapes.add(OTHER_LISTS)
+            shapes.add("other lists")
     return shapes
 
 
 def _explain(shapes: Collection[str | int]) -> str:
-    if OTHER_LISTS in shapes:
+    if "other lists" in shapes:
         return OTHER_LISTS
     return UNEVEN_LISTS if all(isinstance(shape, int) for shape in shapes) else MIXED
-
-
-def _join(texts: Sequence[str | None]) -> str:
-    return LIST_SEPARATOR.join(filter(None, texts))

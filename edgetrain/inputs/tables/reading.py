@@ -278,7 +278,8 @@ def _find_json_layout(path: Path, rows: "JsonRows", encoding: str, reading: Read
         rows = rows.with_dates(known)
     sheet = make_json_sheet(path, rows, encoding)
     layout = _make_typed_layout(path, sheet, known, has_names=reading.header is not False)
-    return replace(layout, notes=tuple((remark, f"{path.name}, {name}") for remark, name in rows.left_out))
+    remarks = (f"Skipped the column {name}, because {reason}" for name, reason in rows.left_out.items())
+    return replace(layout, notes=tuple((remark, path.name) for remark in remarks))
 
 
 def _make_typed_layout(path: Path, sheet: Sheet, known: Collection[str], *, has_names: bool) -> Layout:
@@ -358,7 +359,7 @@ def join_pieces(
     return Table(
         str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, separator,
         units=layout.units, notes=[*layout.notes, *_notes(path, sheet, skipped)], doubt=sheet.doubt,
-        is_typed_csv=layout.is_typed and bool(sheet.separator),
+        is_typed_csv=layout.is_typed and bool(sheet.separator), left_out=sheet.json.left_out if sheet.json else {},
     )  # fmt: skip
 
 

@@ -13,7 +13,7 @@ digits that name something, such as a postal code.
 import math
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import groupby
@@ -90,6 +90,8 @@ class Table:
     doubt: str = ""
     #: Whether Edgetrain has written its file from a program's rows (`edgetrain.inputs.tables.typed_csv`).
     is_typed_csv: bool = False
+    #: The reason for each nested column of its file that has given no columns.
+    left_out: Mapping[str, str] = field(default_factory=dict)
     #: If it is set, it collects the `lines` that have a category which the task lacks.
     unknown_lines: set[int] | None = None
     #: If it is set, it counts the rows with each category that may be a rare one, by column, in place of a note.

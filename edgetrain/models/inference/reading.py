@@ -18,7 +18,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.common.bounded_reads import MAX_PIPE_BYTES, read_stream
+from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.content_types import find_charset
 from edgetrain.common.text.decoding import decode
 from edgetrain.common.text.json_text import JsonInvalid, parse_json
@@ -223,8 +223,8 @@ def _extract_instances(document: Any, where: str) -> list[Any]:
 
 def read_json_instances(path: Path) -> list[Any]:
     """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
-    with as_input_invalid(), open_bytes(path) as file:
-        text = decode(file.read() if path.is_file() else read_stream(file, MAX_PIPE_BYTES), str(path))
+    with as_input_invalid(), open_bytes(path) if path.is_file() else io.BytesIO(read_file_or_pipe(path)) as file:
+        text = decode(file.read(), str(path))
     if find_table_ending(path) != ".json" or JSON_LINES.match(text):
         lines = enumerate(text.split("\n"), 1)
         return [_parse_json_text(line, f"{path}, line {number}") for number, line in lines if line.strip()]

@@ -225,7 +225,7 @@ def test_omissions_are_reported(tmp_path):
     assert [(part.client, len(part.y)) for part in source] == [("b", 2)]
     assert source.notes == [
         "Skipped, because the files of clients end in .csv or .tsv or .txt or .data or .xlsx or .xls or .xlsm or .ods "
-        "or .parquet: notes.json",
+        "or .parquet or .jsonl or .ndjson: notes.json",
         "Skipped, because they are not tables: README.txt",
         "Skipped, because they have no examples: a.csv",
         "Skipped rows with totals: b.csv, line 4",

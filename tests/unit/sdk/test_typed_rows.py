@@ -1,5 +1,6 @@
 """A program's rows are all answered and trained on, by every entrance, whatever they look like."""
 
+import gzip
 import json
 from pathlib import Path
 
@@ -8,6 +9,7 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.inputs import Instances
 from edgetrain.clients.device.lines import Lines
 from edgetrain.common.reporter import SILENT
@@ -16,6 +18,8 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body
 from edgetrain.sdk.arguments.given import gather_arguments
 from edgetrain.sdk.arguments.opening import task_and_data
+from edgetrain.tables import Category, Columns, Number
+from tests.helpers.entrances import ask_device
 from tests.helpers.fakes.predictors import MatrixModel, spec_for, use_matrices, write_version
 from tests.helpers.typed_rows import CLASSES, COLUMNS, LOOKALIKES, NAMES, encode_rows, list_records
 
@@ -99,3 +103,23 @@ def test_an_evaluation_counts_every_row(tmp_path, monkeypatch):
     frame.to_parquet("rows.parquet")
     for data in (frame, "rows.parquet"):
         assert edgetrain.evaluate(classifier, data).examples == len(EVERY_ROW)
+
+
+def test_every_entrance_reads_the_nested_rows_of_spark_alike(tmp_path):
+    columns = Columns(
+        Number("home.floor", mean=9, gaps=True), Number("usage.1", mean=8, gaps=True), Category("tags", ["p;q", "p"])
+    )
+    labels = tuple(f"input{at}" for at in range(columns.width))
+    spec = spec_for((columns.width,), labels, "regression", table_columns=columns.to_json())
+    version = write_version(tmp_path / "nested", spec, np.eye(columns.width))
+    flat = pd.DataFrame({"home.floor": [1, None], "usage.1": [3, 5], "tags": ["p;q", "p"]})
+    wanted = edgetrain.predict(version, flat).values.tolist()
+    rows = [{"home": {"floor": 1}, "usage": [2, 3], "tags": ["p", "q"]}, {"usage": [4, 5], "tags": ["p"]}]
+    Path("rows").mkdir()
+    Path("rows/part-00000.json.gz").write_bytes(gzip.compress(write_json_lines(rows).encode()))
+    Path("rows.jsonl").write_text(write_json_lines(rows))
+    for given in ("rows", "rows.jsonl", [{"home": None, **row} for row in rows]):
+        assert edgetrain.predict(version, given).values.tolist() == wanted
+    for name in ("rows", "rows.jsonl"):
+        lines, _ = ask_device(Predictor(version), Files(Path(name), is_watched=False))
+        assert [[*line["values"].values()] for line in lines] == wanted

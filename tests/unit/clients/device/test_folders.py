@@ -1,5 +1,6 @@
 """A device accounts for every file and line of a watched folder, and decodes images as `predict` does."""
 
+import gzip
 import io
 import os
 
@@ -213,3 +214,23 @@ def test_a_binary_file_is_named_once_and_is_no_refusal(pumps, folder):
     (folder / "b.csv").write_text(HEADER + "1,A,5\n")
     assert watching.look() == ([(2, 5)], [])
     assert ask_device(pumps, Files(folder / "a.csv")) == ([], ["a.csv is a binary file: expected text"])
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "line"),
+    [
+        ("a.csv.gz", HEADER + "1,A,5\n", 2),
+        ("a.jsonl.gz", '{"Heat": 1, "Line": "A", "Age": 5}\n', 1),
+        ("20240301_101500.gz", '{"Heat": 1, "Line": "A", "Age": 5}\n', 1),
+    ],
+)
+def test_a_compressed_file_is_answered_once_it_is_complete(pumps, folder, name, text, line):
+    watching = Watching(pumps, folder)
+    body = gzip.compress(text.encode())
+    (folder / name).write_bytes(body[:-4])
+    rows, (message,) = watching.look()
+    assert (rows, f"{name} is cut off" in message) == ([], True)
+    (folder / name).write_bytes(body)
+    assert watching.look() == ([(line, 5)], [])
+    (folder / name).write_bytes(body + gzip.compress(text.splitlines(keepends=True)[-1].replace("5", "6").encode()))
+    assert watching.look() == ([(line + 1, 6)], [])

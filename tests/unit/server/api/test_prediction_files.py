@@ -1,5 +1,6 @@
 """A file that is sent in pieces gets the answers of `edgetrain predict`, only for its sender, and is not kept."""
 
+import gzip
 import time
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -295,3 +296,14 @@ def test_a_caller_learns_that_a_version_is_closed_to_them(service, groups, wante
     service.api.versions.put(keys.model_file("pumps", 1, keys.ACCESS_FILE), access)
     described = service.api.ask("GET", "/predictions/pumps", claims={"cognito:groups": groups}).json
     assert described.get("not_in_browser") == wanted
+
+
+def test_a_compressed_file_is_answered_within_the_limit_of_its_content(service, monkeypatch):
+    service.send(gzip.compress(TABLE), name="new.csv.gz")
+    service.work()
+    assert service.list_heats() == [at + 0.5 for at in range(7)]
+    service.delete()
+    monkeypatch.setattr(limits, "PREDICTION_FILE_BYTES", 1_000)
+    service.send(gzip.compress(TABLE * 100), name="new.csv.gz")
+    service.work()
+    assert "has more than 1,000 bytes when it is unpacked" in str(service.get().json)
