@@ -62,7 +62,9 @@ class GrowingFile:
 
     def _begin(self) -> None:
         """Reset the state, so that the file is read from its first byte."""
-        is_json = find_table_ending(self._path) in JSON_LINES_ENDINGS
+        ending = find_table_ending(self._path)
+        # Athena's compressed files have no ending that shows their format, so their first line has to.
+        is_json = ending in JSON_LINES_ENDINGS if ending else None
         self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
         # The number of bytes that were read, and the first and the last `KNOWN_BYTES` of them.
         self._offset = 0

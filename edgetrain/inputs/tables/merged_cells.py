@@ -54,8 +54,8 @@ def join_header_rows(sheet: Worksheet, header: Header, known: Collection[str]) -
 def fill_rows(where: str, sheet: Worksheet, header: Header) -> Sequence[Sequence[Cell]]:
     """Return the sheet's rows, with the value of each range below the header in all of its cells.
 
-    Only a row with a further value of its own is filled. So a footnote stays a remark, a row that is merged with the
-    one above stays empty, and a range beyond the table costs nothing.
+    Only a row that has a further value is filled. So a footnote stays a remark, a row that is merged with the one
+    above stays empty, and a range beyond the table costs nothing.
 
     Raises:
         DataFileInvalid: many ranges overlap.
@@ -77,7 +77,8 @@ def fill_rows(where: str, sheet: Worksheet, header: Header) -> Sequence[Sequence
         if header.is_written and not WORDS.match(read_cell_text(value)):
             places += [place for place in range(one.left + 1, min(one.right + 1, width)) if header.names[place]]
         for at in range(one.top, min(one.bottom + 1, len(rows))):
-            if value != "" and counts[at] > (at == one.top):
+            # The ranges are sorted, so those from the rows above are filled already.
+            if value != "" and (at in filled or counts[at] > (at == one.top)):
                 if at not in filled:
                     filled[at] = [*rows[at]]
                 for place in places:
