@@ -62,7 +62,7 @@ def fill_rows(where: str, sheet: Worksheet, header: Header) -> Sequence[Sequence
     """
     rows = [*sheet.rows]
     width = len(header.names)
-    ranges = [one for one in sheet.merged if header.line <= one.top < len(rows) and one.left < width]
+    ranges = [one for one in sheet.merged if header.line <= one.top < len(rows) and 0 <= one.left < width]
     if not ranges:
         return rows
     area = sum((min(one.bottom + 1, len(rows)) - one.top) * (min(one.right + 1, width) - one.left) for one in ranges)

@@ -26,7 +26,7 @@ from edgetrain.inputs.tables import text_rows
 # The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
-from edgetrain.inputs.tables.file_bytes import Content, measure_longest_line, open_bytes, read_beginning, unpack
+from edgetrain.inputs.tables.file_bytes import Content, measure_longest_line, read_beginning, unpack
 from edgetrain.inputs.tables.line_limits import JSON_LIST, PART_BYTES, check_line_widths, decode_beginning
 from edgetrain.inputs.tables.parquet import read_parquet_pieces, read_parquet_rows
 from edgetrain.inputs.tables.parsed_files import recall
@@ -112,9 +112,7 @@ def read_sheets(
     """
     if body is None:
         refuse_pipe(path)
-    content = unpack(path) if body is None else None
-    with open_bytes(path, body) as opened:
-        beginning = opened.read(PART_BYTES)
+    beginning = read_beginning(path) if body is None else body[:PART_BYTES]
     signature = beginning[: len(PARQUET)]
     if body is not None and signature in (*WORKBOOKS, PARQUET):
         raise DataFileInvalid(f"{path} is a workbook or a Parquet file: expected CSV")
@@ -122,7 +120,7 @@ def read_sheets(
         _require_reader(path, "python_calamine")
         worksheets = load_worksheets(path, sheet)
         return [Sheet(one.name, partial(enumerate, one.rows, 1), worksheet=one) for one in worksheets]
-    if signature == PARQUET and content is not None:
+    if signature == PARQUET and not is_parquet(path):
         raise DataFileInvalid(f"{path} is a Parquet file that was compressed again: unpack it first")
     if signature == PARQUET:
         _require_reader(path, "pyarrow")
@@ -132,6 +130,7 @@ def read_sheets(
         return [Sheet(path.name, partial(read_parquet_rows, path), pieces=pieces)]
     if not is_typed and is_binary(path, beginning, encoding):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
+    content = unpack(path) if body is None else None
     longest_line = measure_longest_line(path, body)
     text_encoding = find_table_encoding(path, body, encoding, known)
     text = TextFile(path, body, text_encoding, max_columns or limits.MAX_TABLE_COLUMNS)

@@ -1,18 +1,16 @@
 """Load the sheets of a workbook. Its reader is optional, and so is imported only here."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.archives import find_compression
 from edgetrain.inputs.tables.file_bytes import open_bytes
-
-#: The namespace of tables in the files of LibreOffice.
-OPEN_TABLE: Final = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 
 
 class Merged(NamedTuple):
@@ -52,7 +50,8 @@ def load_worksheets(path: Path, chosen: str | None) -> list[Worksheet]:
     open_ranges: dict[str, list[Merged]] | None = None
     try:
         with open_bytes(path) as file:
-            book = load_workbook(file)
+            # With a path, calamine's errors name their cause, such as a password.
+            book = load_workbook(path if find_compression(path) is None else file)
         sheets = [one for one in book.sheets_metadata if one.typ == SheetTypeEnum.WorkSheet]
         names = [one.name for one in sheets]
         wanted = names if chosen is None else [_find_name(path, names, chosen)]
@@ -67,9 +66,8 @@ def load_worksheets(path: Path, chosen: str | None) -> list[Worksheet]:
             # Leading empty rows are kept, so that the rows' numbers are those that a spreadsheet shows.
             rows = sheet.to_python(skip_empty_area=False)
             worksheets.append(Worksheet(one.name, rows, sorted({*merged}), one.visible != SheetVisibleEnum.Visible))
-    # The latter two are the errors of XML and of its numbers.
-    except (CalamineError, SyntaxError, ValueError) as error:
-        raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
+    except CalamineError as error:
+        raise _make_error(path, error) from error
     return worksheets
 
 
@@ -82,27 +80,38 @@ def _find_name(path: Path, names: Sequence[str], chosen: str) -> str:
 
 def _read_open_ranges(path: Path) -> dict[str, list[Merged]]:
     """Return the merged ranges of each sheet of an `.ods` file, which calamine does not report."""
-    from xml.etree.ElementTree import iterparse
-    from zipfile import ZipFile
+    from xml.parsers.expat import ExpatError, ParserCreate
+    from zipfile import BadZipFile, ZipFile
 
     ranges: dict[str, list[Merged]] = {}
     merged: list[Merged] = []
-    row = column = 0
-    with open_bytes(path) as file, ZipFile(file) as book, book.open("content.xml") as content:
-        for _, element in iterparse(content):  # noqa: S314
-            tag = element.tag.removeprefix(OPEN_TABLE)
-            if tag in ("table-cell", "covered-table-cell"):
-                height = int(element.get(f"{OPEN_TABLE}number-rows-spanned", 1))
-                width = int(element.get(f"{OPEN_TABLE}number-columns-spanned", 1))
-                if height * width > 1:
-                    merged.append(Merged(row, column, row + height - 1, column + width - 1))
-                column += int(element.get(f"{OPEN_TABLE}number-columns-repeated", 1))
-            elif tag == "table-row":
-                row += int(element.get(f"{OPEN_TABLE}number-rows-repeated", 1))
-                column = 0
-            elif tag == "table":
-                ranges[element.get(f"{OPEN_TABLE}name", "")] = merged
-                merged = []
-                row = 0
-            element.clear()
+    row = next_row = column = 0
+
+    def start(tag: str, attributes: Mapping[str, str]) -> None:
+        nonlocal merged, row, next_row, column
+        if tag in ("table:table-cell", "table:covered-table-cell"):
+            height = int(attributes.get("table:number-rows-spanned", 1))
+            width = int(attributes.get("table:number-columns-spanned", 1))
+            if min(height, width) > 0 and height * width > 1:
+                merged.append(Merged(row, column, row + height - 1, column + width - 1))
+            column += int(attributes.get("table:number-columns-repeated", 1))
+        elif tag == "table:table-row":
+            row = next_row
+            next_row += int(attributes.get("table:number-rows-repeated", 1))
+            column = 0
+        elif tag == "table:table":
+            merged = ranges[attributes.get("table:name", "")] = []
+            next_row = 0
+
+    parser = ParserCreate()
+    parser.StartElementHandler = start
+    try:
+        with open_bytes(path) as file, ZipFile(file) as book, book.open("content.xml") as content:
+            parser.ParseFile(content)
+    except (BadZipFile, ExpatError, ValueError) as error:
+        raise _make_error(path, error) from error
     return ranges
+
+
+def _make_error(path: Path, cause: Exception) -> DataFileInvalid:
+    return DataFileInvalid(f"{path} is not a valid workbook ({cause}): expected one that Excel can open")

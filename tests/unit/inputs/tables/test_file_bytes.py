@@ -45,10 +45,8 @@ def read(tmp_path, body, name="a.csv.gz"):
 def unpacked(monkeypatch):
     """The names of the files that are unpacked, each time."""
     names = []
-    decompress = file_bytes.decompress
-    monkeypatch.setattr(
-        file_bytes, "decompress", lambda path, *rest: names.append(path.name) or decompress(path, *rest)
-    )
+    content = file_bytes.Content
+    monkeypatch.setattr(file_bytes, "Content", lambda path, *rest: names.append(path.name) or content(path, *rest))
     return names
 
 
