@@ -10,7 +10,6 @@ from typing import Final
 
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
-from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import read_cell_text
 from edgetrain.inputs.tables.headers import Header
 from edgetrain.inputs.tables.totals import WORDS
@@ -51,36 +50,43 @@ def join_header_rows(sheet: Worksheet, header: Header, known: Collection[str]) -
     return Header(last + 1, joined), first + 1
 
 
-def fill_rows(where: str, sheet: Worksheet, header: Header) -> Sequence[Sequence[Cell]]:
-    """Return the sheet's rows, with the value of each range below the header in all of its cells.
+def fill_rows(sheet: Worksheet, header: Header) -> Sequence[Sequence[Cell]]:
+    """Return the sheet's rows, with the value of each range below the header in its empty cells.
 
     Only a row that has a further value is filled. So a footnote stays a remark, a row that is merged with the one
     above stays empty, and a range beyond the table costs nothing.
-
-    Raises:
-        DataFileInvalid: many ranges overlap.
     """
-    rows = [*sheet.rows]
+    rows = [[*cells] for cells in sheet.rows]
     width = len(header.names)
-    ranges = [one for one in sheet.merged if header.line <= one.top < len(rows) and 0 <= one.left < width]
-    if not ranges:
-        return rows
-    area = sum((min(one.bottom + 1, len(rows)) - one.top) * (min(one.right + 1, width) - one.left) for one in ranges)
-    if area > 2 * len(rows) * width:
-        raise DataFileInvalid(f"{where}, sheet {sheet.name}: merged cells overlap: expected one that Excel can open")
     counts = [sum(cell != "" for cell in cells) for cells in rows]
-    filled: dict[int, list[Cell]] = {}
-    for one in ranges:
+    # The ranges are sorted, so a row's count includes what the ranges above it have filled in.
+    for one in {(one.top, one.left): one for one in sheet.merged}.values():
+        if not (header.line <= one.top < len(rows) and 0 <= one.left < width) or sheet.rows[one.top][one.left] == "":
+            continue
         value = rows[one.top][one.left]
-        places = [one.left]
-        # A column without a name only widens its neighbour. `Total` is not a value of the columns that it spans.
-        if header.is_written and not WORDS.match(read_cell_text(value)):
-            places += [place for place in range(one.left + 1, min(one.right + 1, width)) if header.names[place]]
+        # `Total` is not a value of the further columns that it spans.
+        right = min(one.right, width - 1) if header.is_written and not _names_total(value) else one.left
         for at in range(one.top, min(one.bottom + 1, len(rows))):
-            # The ranges are sorted, so those from the rows above are filled already.
-            if value != "" and (at in filled or counts[at] > (at == one.top)):
-                if at not in filled:
-                    filled[at] = [*rows[at]]
-                for place in places:
-                    filled[at][place] = value
-    return [filled.get(at, cells) for at, cells in enumerate(rows)]
+            # A range ends before the next value, because pandas writes too large ones into .ods files.
+            if at > one.top and rows[at][one.left] != "":
+                break
+            if counts[at] > (at == one.top):
+                rows[at][one.left] = value
+                counts[at] += at > one.top
+                _fill_across(rows[at], one.left, right, header.names)
+    return rows
+
+
+def _names_total(cell: Cell) -> bool:
+    """Return whether a cell begins with a word for a total, as `Total north` does."""
+    text = read_cell_text(cell)
+    return any(map(WORDS.fullmatch, (text, text.partition(" ")[0])))
+
+
+def _fill_across(cells: list[Cell], left: int, right: int, names: Sequence[str]) -> None:
+    """Copy a cell to the empty ones up to the place `right`. A column without a name only widens its neighbour."""
+    for place in range(left + 1, right + 1):
+        if cells[place] != "":
+            return
+        if names[place]:
+            cells[place] = cells[left]

@@ -37,13 +37,16 @@ class Flattener:
             route = (*above, key)
             cells = [record.get(key) for record in records]
             shapes = self._shapes[route]
-            shapes |= _find_shapes(cells)
+            types = {*map(type, cells)} - {NoneType}
+            shapes |= _find_shapes(cells, types)
             if len(shapes) > 1 or "other lists" in shapes:
                 self.left_out[route] = _explain(shapes)
             elif shapes == {"record"}:
                 yield from self.flatten([cell or {} for cell in cells], route)
             elif shapes <= {"value"}:
-                yield route, [join_texts(cell) if isinstance(cell, list) else cell for cell in cells]
+                if list in types:
+                    cells = [join_texts(cell) if isinstance(cell, list) else cell for cell in cells]
+                yield route, cells
             else:
                 for at in range(int(next(iter(shapes)))):
                     yield (*route, at), [cell[at] if cell else None for cell in cells]
@@ -60,9 +63,8 @@ def name_route(route: Route) -> str:
     return ".".join(map(str, route))
 
 
-def _find_shapes(cells: Sequence[Any]) -> set[str | int]:
+def _find_shapes(cells: Sequence[Any], types: set[type]) -> set[str | int]:
     """Return the shapes of a column's cells. A null and an empty list have none, and a list of texts is a value."""
-    types = {*map(type, cells)} - {NoneType}
     shapes: set[str | int] = {"record" if kind is dict else "value" for kind in types - {list}}
     if list in types:
         lists = [cell for cell in cells if isinstance(cell, list) and cell]

@@ -236,7 +236,7 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     if (worksheet := sheet.worksheet) is not None and worksheet.merged:
         if header.is_written:
             header, first_line = join_header_rows(worksheet, header, names)
-        sheet = replace(sheet, rows=partial(enumerate, fill_rows(str(path), worksheet, header), 1))
+        sheet = replace(sheet, rows=partial(enumerate, fill_rows(worksheet, header), 1))
     if others:
         sheet = replace(sheet, doubt=f" (the sheet {sheet.name} is read; {option('sheet')} chooses another)")
     # `is_written` is False if the file has no header, in which case no row can describe the columns.

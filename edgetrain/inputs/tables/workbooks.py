@@ -90,9 +90,9 @@ def _read_open_ranges(path: Path) -> dict[str, list[Merged]]:
     def start(tag: str, attributes: Mapping[str, str]) -> None:
         nonlocal merged, row, next_row, column
         if tag in ("table:table-cell", "table:covered-table-cell"):
-            height = int(attributes.get("table:number-rows-spanned", 1))
-            width = int(attributes.get("table:number-columns-spanned", 1))
-            if min(height, width) > 0 and height * width > 1:
+            height = max(int(attributes.get("table:number-rows-spanned", 1)), 1)
+            width = max(int(attributes.get("table:number-columns-spanned", 1)), 1)
+            if height * width > 1:
                 merged.append(Merged(row, column, row + height - 1, column + width - 1))
             column += int(attributes.get("table:number-columns-repeated", 1))
         elif tag == "table:table-row":

@@ -108,6 +108,7 @@ def test_a_task_that_has_the_upper_names_keeps_them(path):
 
 
 def test_merged_cells_of_libreoffice(tmp_path):
-    rows = [FILLED[0], [("a", 2), 1, 7, ("no", 2)], [None, 5, 5, None], [("b", 2), 3, 4, "yes"], [None, 9, 1, "yes"]]
+    """The first range is too large, as those of pandas are."""
+    rows = [FILLED[0], [("a", 4), 1, 7, ("no", 2)], [None, 5, 5, None], [("b", 2), 3, 4, "yes"], [None, 9, 1, "yes"]]
     write_open_document(tmp_path / "a.ods", rows)
     assert read(tmp_path / "a.ods") == FILLED
