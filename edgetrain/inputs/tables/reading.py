@@ -195,6 +195,9 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     else:
         table = parse(Spool())
     table = reading.apply(replace(table, notes=[*table.notes]))
+    if reading.sheet is not None and layout.sheet.worksheet is None:
+        # This is not refused, because the option may be for the workbooks in the same folder.
+        table.notes.append((f"{option('sheet')} applies only to workbooks", table.name))
     totals = reading.totals
     if table.is_typed_csv and totals == "skip":
         # This is only noted, and not refused, because a device's policy may need the option for the owner's

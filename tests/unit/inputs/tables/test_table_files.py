@@ -2,11 +2,15 @@
 
 import gzip
 import zipfile
+from pathlib import Path
 
 import pytest
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.client_files import ClientFolder, list_client_files
+from edgetrain.datasets.labels.base import FileLabel, Found, LabelOptions
+from edgetrain.datasets.labels.paths import label_by_pattern
+from edgetrain.datasets.labels.tables import FileFinder, read_file_tables
 from edgetrain.datasets.opening import open_folder
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.spec import ENDINGS, strip_table_ending
@@ -86,3 +90,15 @@ def test_a_compressed_copy_does_not_count_twice(tmp_path):
 def test_other_json_keeps_its_meaning(tmp_path, files, formats):
     write(tmp_path, files)
     assert open_folder(tmp_path).formats() == formats
+
+
+@pytest.mark.parametrize("pattern", ["{class}_{client}", "{class}_{client}.csv", "{class}_{client}.csv.gz"])
+def test_a_pattern_matches_a_compressed_log(pattern):
+    path = Path("walk_anna.csv.gz")
+    assert label_by_pattern([Found(path, None, ())], pattern).labels == {path: FileLabel("walk", "anna")}
+
+
+def test_a_compressed_table_has_the_labels_of_compressed_logs(tmp_path):
+    *logs, table = write(tmp_path, {"a.csv.gz": CSV, "b.csv.gz": CSV, "labels.csv.gz": b"file,label\nb.csv,x\na,y\n"})
+    (found,) = read_file_tables([table], FileFinder(tmp_path, logs), LabelOptions())
+    assert found.files == logs[::-1]

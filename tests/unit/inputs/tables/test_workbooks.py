@@ -112,3 +112,10 @@ def test_merged_cells_of_libreoffice(tmp_path):
     rows = [FILLED[0], [("a", 4), 1, 7, ("no", 2)], [None, 5, 5, None], [("b", 2), 3, 4, "yes"], [None, 9, 1, "yes"]]
     write_open_document(tmp_path / "a.ods", rows)
     assert read(tmp_path / "a.ods") == FILLED
+
+
+def test_a_note_says_that_text_has_no_sheets(tmp_path):
+    (tmp_path / "a.csv").write_text("fee,left\n1,no\n")
+    assert read_table(tmp_path / "a.csv", Reading(sheet="May")).notes == [
+        ("--sheet applies only to workbooks", "a.csv")
+    ]
