@@ -159,7 +159,8 @@ def _parse_lines(text: TextFile, size: int) -> Iterator[tuple[Sequence[int], Seq
                 try:
                     records.append(from_json(line))
                 except ValueError as error:
-                    cause = str(error).rpartition(" at line ")[0]
+                    # The last five words are a position, in which each line is the first.
+                    cause = str(error).rsplit(maxsplit=5)[0]
                     raise DataFileInvalid(f"{text.path}, line {number} is not JSON ({cause}): {EXPECTED}") from error
                 numbers.append(number)
             if records:

@@ -28,7 +28,7 @@ class Flattener:
     def __init__(self) -> None:
         #: The columns that are left out with all below them, and the reason for each.
         self.left_out: dict[Route, str] = {}
-        # A shape is "record", "value", the length of a list of numbers, or "other lists".
+        # A shape is "record", "value", the length of a list of numbers, or "other".
         self._shapes = defaultdict[Route, set[str | int]](set)
 
     def flatten(self, records: Sequence[Mapping[str, Any]], above: Route = ()) -> Iterator[tuple[Route, list[Any]]]:
@@ -39,7 +39,7 @@ class Flattener:
             shapes = self._shapes[route]
             types = {*map(type, cells)} - {NoneType}
             shapes |= _find_shapes(cells, types)
-            if len(shapes) > 1 or "other lists" in shapes:
+            if len(shapes) > 1 or "other" in shapes:
                 self.left_out[route] = _explain(shapes)
             elif shapes == {"record"}:
                 yield from self.flatten([cell or {} for cell in cells], route)
@@ -74,11 +74,11 @@ def _find_shapes(cells: Sequence[Any], types: set[type]) -> set[str | int]:
         elif entries <= {int, float, bool}:
             shapes.update(map(len, lists))
         else:
-            shapes.add("other lists")
+            shapes.add("other")
     return shapes
 
 
 def _explain(shapes: Collection[str | int]) -> str:
-    if "other lists" in shapes:
+    if "other" in shapes:
         return OTHER_LISTS
     return UNEVEN_LISTS if all(isinstance(shape, int) for shape in shapes) else MIXED
