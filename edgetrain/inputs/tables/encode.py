@@ -28,7 +28,6 @@ from edgetrain.inputs import bounds
 from edgetrain.inputs.encoders import (
     ARRAY_ENDINGS,
     CSV,
-    JSON_ENDINGS,
     EncodedInputs,
     InputEncoder,
     Inputs,
@@ -40,10 +39,12 @@ from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instan
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
+from edgetrain.inputs.tables.nested import flatten_row, join_texts, list_fields
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.table_files import select_tables
 
 #: A text file beside other tables is a description of them.
 TEXT: Final = ".txt"
@@ -60,9 +61,8 @@ class Encoder(InputEncoder):
 
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
         """Group a folder's files by format, in order of preference: tables, JSON, arrays, and `.txt` files."""
-        return [
-            select_endings(files, *endings) for endings in ({*ENDINGS} - {TEXT}, JSON_ENDINGS, ARRAY_ENDINGS, [TEXT])
-        ]
+        tables, texts = group_tables(files)
+        return [tables, select_endings(files, *JSON_ENDINGS), select_endings(files, *ARRAY_ENDINGS), texts]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the table in a file, or in the text of a pipe."""
@@ -158,6 +158,16 @@ class Encoder(InputEncoder):
             return self.form.align_new_rows(read_table(path, reading, body, max_columns=max_columns))
 
 
+def group_tables(files: Sequence[Path]) -> tuple[list[Path], list[Path]]:
+    """Return a folder's tables, and apart from them its `.txt` files. JSON counts only without other tables."""
+    tables = [path for path in select_tables(files) if find_table_ending(path) != TEXT]
+    # Answers are JSON Lines, too, and are often saved beside their input.
+    others = [path for path in tables if find_table_ending(path) not in JSON_ENDINGS]
+    if tables and not others:
+        others = [path for path in files if find_table_ending(path) in JSON_ENDINGS]
+    return others, [path for path in files if find_table_ending(path) == TEXT]
+
+
 def build_table(
     interface: ModelInterface, names: tuple[str, ...], instances: Sequence[Any], where: str, first: int, unit: str
 ) -> Table:
@@ -168,11 +178,13 @@ def build_table(
     # [columns, rows], because a `Table` stores its cells by column.
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
+    fields = list_fields(names)
     unused_keys = dict[str, None]()
-    for number, instance in enumerate(instances):
+    for number, given in enumerate(instances):
         row = f"{where}, {unit} {first + number}"
-        if not isinstance(instance, Mapping):
+        if not isinstance(given, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
+        instance = flatten_row(given, fields)
         # The object's key for each column. Usually the keys are exactly the names, and need no matching.
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
@@ -208,8 +220,10 @@ def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: s
 def _convert_cell(value: Any, row: str, name: str) -> Any:
     """Return a value as a plain Python scalar, or as text if it is an integer beyond int64.
 
-    Refuse lists and objects.
+    A list of texts becomes one text. Refuse other lists and objects.
     """
+    if isinstance(value, list | tuple) and all(isinstance(item, str | None) for item in value):
+        return join_texts(value)
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
     if isinstance(value, np.generic):

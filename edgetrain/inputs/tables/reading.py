@@ -1,7 +1,7 @@
-"""Read a table from any supported file: text with separators, a workbook, or Parquet.
+"""Read a table from any supported file: text with separators, JSON, a workbook, or Parquet. It may be compressed.
 
 A row is left out only if the file's structure shows that it is not an example, and then the table's notes name it.
-Parquet and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
+Parquet, JSON and typed CSV have a program's rows, among which no titles, units, remarks or totals are searched.
 
 `read_table` takes these steps:
 
@@ -20,9 +20,10 @@ remark about a guess, such as the encoding, for the end of error messages. A `Ro
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import chain, islice, takewhile
 from pathlib import Path
-from typing import Final, Self, cast
+from typing import TYPE_CHECKING, Final, Self, cast
 
 import numpy as np
 
@@ -39,15 +40,20 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.blocks import SPACE, Block, encode_cells, view_bytes
 from edgetrain.inputs.tables.cells import NO_NUMBER, is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.headers import Header, choose_sheet, is_of_numbers, read_header, read_typed_header, recurs
+from edgetrain.inputs.tables.merged_cells import fill_rows, join_header_rows
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.packing import pack_columns
 from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.quotes import JoinedCells
 from edgetrain.inputs.tables.renaming import apply_renames
-from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, read_sheets
+from edgetrain.inputs.tables.sheet_choice import choose_worksheet
+from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, is_parquet, make_json_sheet, read_sheets
 from edgetrain.inputs.tables.table import Table, describe_rows
 from edgetrain.inputs.tables.totals import Totals, without_totals
 from edgetrain.inputs.tables.typed_csv import SEPARATOR_BY_MARK, TypedCsv, recognise_typed_csv
+
+if TYPE_CHECKING:
+    from edgetrain.inputs.tables.json_rows import JsonRows
 
 #: The memory that a short cell takes in an array of text.
 CELL_BYTES: Final = 16
@@ -98,6 +104,8 @@ class Reading:
     #: Whether the file is a log, whose last line may be cut off. The default is None, because any other value, even
     #: False, would become part of the ids of data sets and so change them.
     is_log: bool | None = None
+    #: The user's choice among the sheets of a workbook.
+    sheet: str | None = None
 
     @classmethod
     def from_options(cls, options: ReadingOptions) -> Self:
@@ -121,6 +129,7 @@ class Reading:
             missing=list_texts(options.missing),
             day_first=DATE_ORDERS.get(options.date_order),
             decimal=DECIMAL_MARKS.get(options.decimal_mark),
+            sheet=options.sheet or None,
         )
 
     def apply(self, table: Table) -> Table:
@@ -183,10 +192,13 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     # how it is split. The copy below keeps later notes out of the remembered one.
     if body is None and reading.measured is None and (sheet := layout.sheet).pieces is not None:
         question = sheet.encoding, sheet.separator, sheet.doubt, layout.header, layout.begin, reading.is_log
-        table = recall(path, question, parse)
+        table = recall(path, (question, sheet.json and sheet.json.dates), parse)
     else:
         table = parse(Spool())
     table = reading.apply(replace(table, notes=[*table.notes]))
+    if reading.sheet is not None and layout.sheet.worksheet is None:
+        # This is not refused, because the option may be for the workbooks in the same folder.
+        table.notes.append((f"{option('sheet')} applies only to workbooks", table.name))
     totals = reading.totals
     if table.is_typed_csv and totals == "skip":
         # This is only noted, and not refused, because a device's policy may need the option for the owner's
@@ -207,7 +219,9 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
     if body is None and (typed := recognise_typed_csv(path)) is not None:
         return _find_typed_csv_layout(path, typed, names)
-    sheets = read_sheets(path, reading.encoding, {*names, *words}, body, max_columns=max_columns)
+    sheets = read_sheets(path, reading.encoding, {*names, *words}, body, max_columns=max_columns, sheet=reading.sheet)
+    if sheets and (json := sheets[0].json) is not None:
+        return _find_json_layout(path, json, sheets[0].encoding, reading, names)
     if body is None and is_parquet(path):
         return _make_typed_layout(path, sheets[0], names, has_names=reading.header is not False)
     if reading.texts and sheets and sheets[0].separator and _has_only_text(sheets[0], reading):
@@ -215,14 +229,25 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
         # tried.
         sheets = sheets[:1]
     # `top` are the first rows of the chosen sheet, and `others` the names of the workbook's sheets that are skipped.
-    sheet, top, others = choose_sheet(str(path), sheets, names)
+    others: list[str] = []
+    if sheets and sheets[0].separator:
+        sheet, top = choose_sheet(str(path), sheets, names)
+    else:
+        sheet, top, others = choose_worksheet(str(path), sheets, names, is_prediction=reading.measured is not None)
     header = read_header(str(path), sheet, top, names, has_names=reading.header)
+    # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
+    first_line = header.line + (not header.is_written)
+    if (worksheet := sheet.worksheet) is not None and worksheet.merged:
+        if header.is_written:
+            header, first_line = join_header_rows(worksheet, header, names)
+        sheet = replace(sheet, rows=partial(enumerate, fill_rows(worksheet, header), 1))
+    if others:
+        sheet = replace(sheet, doubt=f" (the sheet {sheet.name} is read; {option('sheet')} chooses another)")
     # `is_written` is False if the file has no header, in which case no row can describe the columns.
     below = [row for row in top if row[0] > header.line and header.is_written]
     described = _descriptions(below) if reading.measured is None else _units(below, header, reading)
-    # Without a header, `header.line` is the last line before the rows, and so is one of those above the table.
     skipped = {
-        "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)],
+        "Skipped lines above the table": [line for line, _ in top if line < first_line],
         "Skipped lines that describe the columns": [line for line, _ in described],
     }
     for line, cells in top:
@@ -249,6 +274,18 @@ def _find_typed_csv_layout(path: Path, typed: TypedCsv, known: Collection[str]) 
     sheets = [sheet for sheet in read_sheets(path, None, known, is_typed=True) if sheet.separator in separators]
     sheet = sheets[0] if len(sheets) == 1 else choose_sheet(str(path), sheets, known)[0]
     return _make_typed_layout(path, sheet, known, has_names=typed.has_names)
+
+
+def _find_json_layout(path: Path, rows: "JsonRows", encoding: str, reading: Reading, known: Collection[str]) -> Layout:
+    if reading.measured is not None:
+        rows = rows.number_from_zero()
+    # A log's clock is read by the rules for logs.
+    elif not reading.is_log:
+        rows = rows.with_dates(known)
+    sheet = make_json_sheet(path, rows, encoding)
+    layout = _make_typed_layout(path, sheet, known, has_names=reading.header is not False)
+    remarks = (f"Skipped the column {name}, because {reason}" for name, reason in rows.left_out.items())
+    return replace(layout, notes=tuple((remark, path.name) for remark in remarks))
 
 
 def _make_typed_layout(path: Path, sheet: Sheet, known: Collection[str], *, has_names: bool) -> Layout:
@@ -323,10 +360,12 @@ def join_pieces(
     else:
         blocks = (_make_block(piece, sheet) for piece in chain([first], second, selected) if len(piece))
         lines, columns = pack_columns(blocks, width, spool)
+    # A text in JSON is read like a cell between commas, as in a request.
+    separator = "," if sheet.json else sheet.separator
     return Table(
-        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, sheet.separator,
+        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, separator,
         units=layout.units, notes=[*layout.notes, *_notes(path, sheet, skipped)], doubt=sheet.doubt,
-        is_typed_csv=layout.is_typed and bool(sheet.separator),
+        is_typed_csv=layout.is_typed and bool(sheet.separator), left_out=sheet.json.left_out if sheet.json else {},
     )  # fmt: skip
 
 
