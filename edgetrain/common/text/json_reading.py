@@ -56,6 +56,11 @@ def parse_json(text: str, max_nesting: int = MAX_NESTING) -> Any:
         raise JsonInvalid("a whole number has thousands of digits") from error
 
 
+def check_names(text: str) -> None:
+    """Raise `JsonInvalid` if an object has a name twice, in valid JSON that a faster parser has read."""
+    json.loads(text, object_pairs_hook=_make_object)
+
+
 def _make_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     document = {}
     for name, value in pairs:

@@ -17,6 +17,7 @@ from pydantic_core import from_json
 from edgetrain.common.array_types import Array
 from edgetrain.common.phases import track
 from edgetrain.common.spool import Spool, SpooledArray
+from edgetrain.common.text.json_reading import JsonInvalid, check_names
 from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables import text_rows
@@ -157,7 +158,12 @@ def _parse_lines(text: TextFile, size: int) -> Iterator[tuple[Sequence[int], Seq
                 if line.isspace():
                     continue
                 try:
-                    records.append(from_json(line))
+                    records.append(record := from_json(line))
+                    # A flat row with as many names as keys has none twice.
+                    if isinstance(record, dict) and line.count('":') != len(record):
+                        check_names(line)
+                except JsonInvalid as error:
+                    raise DataFileInvalid(f"{text.path}, line {number}: {error}") from error
                 except ValueError as error:
                     # The last five words are a position, in which each line is the first.
                     cause = str(error).rsplit(maxsplit=5)[0]
@@ -171,7 +177,11 @@ def _parse_list(text: TextFile) -> Iterator[tuple[Sequence[int], Sequence[Any]]]
     """Yield the numbers, from 0, and the entries of the file's one list, in pieces."""
     with text.open() as file:
         try:
-            entries = from_json(file.read())
+            entries = from_json(document := file.read())
+            if document.count('":') != sum(len(entry) for entry in entries if isinstance(entry, dict)):
+                check_names(document)
+        except JsonInvalid as error:
+            raise DataFileInvalid(f"{text.path}: {error}") from error
         except ValueError as error:
             raise DataFileInvalid(f"{text.path} is not JSON ({error}): {EXPECTED}") from error
     for begin in range(0, len(entries), LISTED_ROWS):

@@ -135,3 +135,11 @@ def test_a_list_has_a_limit_on_its_size_and_none_on_its_line(tmp_path, monkeypat
     monkeypatch.setattr(line_limits, "MAX_PIPE_BYTES", 100_000)
     with pytest.raises(DataFileInvalid, match="save it as JSON Lines"):
         read(tmp_path, text, "b.json.gz")
+
+
+@pytest.mark.parametrize("row", ['{"a": 1, "b": 2, "a": 3}', '{"b": {"a": 1, "a": 2}, "c": "12:30"}'])
+@pytest.mark.parametrize("form", ['{{"b": 0}}\n{}\n', '[{{"b": 0}}, {}]'])
+def test_a_key_that_a_row_has_twice_is_refused(row, form, tmp_path):
+    (path := tmp_path / "table.json").write_text(form.format(row))
+    with pytest.raises(DataFileInvalid, match="'a' is given twice"):
+        read_table(path, Reading())
