@@ -118,14 +118,20 @@ def open_named_data(
         UsageError: it does not exist, or needs a further option.
     """
     from edgetrain.datasets.opening import Folder
+    from edgetrain.datasets.tables.listing import list_tables
 
     # DataFrames have no path. This one is only what messages call them.
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
     has_clients = options.clients is not None or options.client_column is not None or owner is not None
     # A folder's files can name the clients, but a single table needs an option that divides it.
-    is_one_table = name == "csv" and path.is_file()
-    if is_one_table and not has_clients and not wants_forecast(options.ahead, task):
-        raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
+    if name == "csv" and not (frames or has_clients or wants_forecast(options.ahead, task)):
+        if path.is_file():
+            raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
+        if path.is_dir() and path in list_tables(path, names_clients=True):
+            raise UsageError(
+                f"--csv {path} is one table, whose parts are no clients: "
+                "expected --client-column NAME or --clients N, too"
+            )
     if frames:
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
     folder_options = _make_folder_options(options, name, choose_hold_out(options, seed, task), owner)
@@ -257,13 +263,14 @@ def _add_public_test(task: Task, source: ClientSource, options: OptionFields) ->
     The option names a file that belongs to no client: a table if the clients have tables, or else arrays `x` and `y`.
     """
     from edgetrain.datasets.arrays.in_memory import WithTestSet
+    from edgetrain.datasets.tables.listing import list_tables
     from edgetrain.datasets.tables.rows import TableSource
     from edgetrain.inputs.arrays.examples import read_arrays
 
     if (file := options.path("public_test")) is None:
         return source
     clients = options.path("csv") or options.path("npz")
-    if not file.is_file():
+    if not (file.is_file() or (isinstance(source, TableSource) and file.is_dir() and file in list_tables(file))):
         raise UsageError(f"--public-test {file}: expected a file")
     if clients is not None and file.resolve().is_relative_to(clients.resolve()):
         raise UsageError(

@@ -38,6 +38,7 @@ from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
 from edgetrain.inputs.tables.spec import ENDINGS, TABLES
+from edgetrain.inputs.tables.warehouse_files import is_table
 from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
@@ -84,6 +85,11 @@ class FolderOptions:
     input_options: Mapping[str, str] = field(default_factory=dict)
     #: The columns that a task leaves out on purpose.
     known_columns: tuple[str, ...] = ()
+
+    @property
+    def names_clients(self) -> bool:
+        """Whether the files' names are the clients: no column names those, and none are made up."""
+        return self.clients is None and self.tables.client_column is None
 
     @property
     def labels(self) -> LabelOptions:
@@ -141,6 +147,11 @@ class Folder:
             return self._boxes
         endings = {path.suffix.lower() for path in self.files}
         table_endings = endings.intersection(ENDINGS)
+        # A warehouse's files may have no ending.
+        if not table_endings - {".txt"} and any(
+            path.suffix.lower() != ".txt" and is_table(path) for path in self.files
+        ):
+            table_endings.add("")
         declared = None if task is None else find_declared_kind(task)
         # Kinds that the evidence below does not cover, such as sound, are recognised by their endings. Those that they
         # share with tables (`ENDINGS`) do not count.
@@ -332,7 +343,10 @@ class Folder:
 
     def find_client_files(self, endings: Sequence[str], listing: Listing | None = None) -> ClientFolder:
         """Return the files as `ClientFolder` does. Refuse those that are a test set if another one would be drawn."""
-        files = ClientFolder(self.path, endings, self.options.owner, listing, trains=self.options.trains)
+        options = self.options
+        files = ClientFolder(
+            self.path, endings, options.owner, listing, trains=options.trains, names_clients=options.names_clients
+        )
         # `tests` are an owner's files that are named like a test set. `share` is the fraction to hold out.
         if files.tests and self.options.hold_out.share:
             raise DataFileInvalid(f"{self.path}: {files.tests[0]} {LIKE_A_TEST_SET}")

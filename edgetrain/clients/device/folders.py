@@ -41,6 +41,8 @@ from edgetrain.inputs.images.examples import TrustedImage
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.spec import TABLES
+from edgetrain.inputs.tables.table_logs import find_log
+from edgetrain.inputs.tables.warehouse_files import gather_tables, is_table
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_file, read_json_instances
 
@@ -145,10 +147,13 @@ class Files(Source):
         # other `endings`, and keeps them.
         if endings == ENDINGS:
             endings |= {*find_served_kind(predictor.interface).endings} - {".txt"}
-        for path in files_below(self._path, excluded=self._excluded, faults=faults):
-            name = path.relative_to(self._path).as_posix()
+        found = [*files_below(self._path, excluded=self._excluded, faults=faults)]
+        takes_tables = self._endings == ENDINGS and find_served_kind(predictor.interface).reads_tables
+        # Each part is answered when it arrives. A table with a log is one input.
+        for path in gather_tables(self._path, found, joins_parts=False) if takes_tables else found:
+            name = path.relative_to(self._path).as_posix() if path != self._path else path.resolve().name
             ending = path.suffix.lower()
-            if ending in endings:
+            if ending in endings or (takes_tables and ending != ".txt" and is_table(path)):
                 files[name] = path
             elif ending in video.ENDINGS:
                 problems.setdefault(
@@ -167,7 +172,8 @@ class Files(Source):
 
         There is new input if the file has changed, or if its last line or window has waited long enough for more bytes.
         """
-        status = path.stat()
+        # A table with a log has changed if its log has.
+        status = (log.folder if path.is_dir() and (log := find_log(path)) else path).stat()
         before = self._seen.get(name)
         now = Progress(status.st_mtime_ns, status.st_size)
         # The first two fields are the time of change and the size.
@@ -223,7 +229,9 @@ class Files(Source):
         elif ending == ".json" and find_served_kind(predictor.interface).is_baseline:
             for row, instance in enumerate(read_json_instances(path)):
                 yield Chunk(partial(self._read_instance, name, row, instance), predictor)
-        elif ending in JSON_LINES_ENDINGS or (ending not in WHOLE_ENDINGS and _can_follow(predictor, path, origin)):
+        elif ending in JSON_LINES_ENDINGS or (
+            ending not in WHOLE_ENDINGS and not path.is_dir() and _can_follow(predictor, path, origin)
+        ):
             # Binary content is expected if the version takes recordings such as sound, or if the user names the text's
             # encoding.
             if not (follows_bytes(predictor) or self._reading.encoding) and _is_binary_file(path):

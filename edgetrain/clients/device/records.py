@@ -23,6 +23,7 @@ from edgetrain.clients.device.refusals import Refusal
 from edgetrain.common.text.names import listed, plain
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.partitions import add_columns, select_asked
 from edgetrain.inputs.tables.quotes import split_rows
 from edgetrain.inputs.tables.reading import Layout, Reading, build_table, find_layout, select_rows
 from edgetrain.inputs.tables.sheets import Row
@@ -86,6 +87,7 @@ class Records:
                 continue
             rows = [row for row in parts if isinstance(row, tuple)]
             table = form.align_new_rows(build_table(Path(self._file), reading, layout, rows))
+            table = add_columns(table, select_asked(Path(self._file).parent, reading))
             yield from (Notice(f"{remark}: {what}") for remark, what in table.notes)
             if len(table):
                 table = replace(table, where=self._file, name=self._file, notes=[])

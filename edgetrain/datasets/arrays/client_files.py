@@ -9,7 +9,7 @@ concerns.
 
 import hashlib
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import asdict, replace
 from math import prod
@@ -21,7 +21,8 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.folders import files_below
-from edgetrain.common.text.names import listed
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_copies
@@ -35,8 +36,12 @@ from edgetrain.datasets.owners import RENAMED, client_ids
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.splits import TRAINED_ON, are_splits, find_held_out, is_held_out, resembles_held_out
+from edgetrain.datasets.tables.listing import hash_folder, list_tables, list_varying_partitions, name_tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
+from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.warehouse_files import is_table
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.examples import checked_weights
@@ -56,16 +61,32 @@ ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT, TEST_WEIGHT)
 Listing = tuple[Mapping[str, Path], Remarks]
 
 
-def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, remarks: Remarks) -> dict[str, Path]:
+def list_client_files(
+    folder: Path,
+    endings: Sequence[str],
+    owner: str | None,
+    remarks: Remarks,
+    *,
+    names_clients: bool = True,
+    joins_parts: bool = True,
+) -> dict[str, Path]:
     """Return the files with these endings by their paths in a folder, or a single file. The remarks get the others.
+
+    Among tables, a warehouse's folder stands for its files. `list_tables` explains the other arguments.
 
     Raises:
         DataFileInvalid: no file has one of the endings.
     """
     if folder.is_file():
         return {folder.name: folder}
-    every = {path.relative_to(folder).as_posix(): path for path in files_below(folder)}
-    files = {name: path for name, path in every.items() if path.suffix.lower() in endings}
+    if endings == ENDINGS:
+        every = name_tables(
+            folder, list_tables(folder, names_clients=names_clients and owner is None, joins_parts=joins_parts)
+        )
+        files = {name: path for name, path in every.items() if is_table(path)}
+    else:
+        every = {path.relative_to(folder).as_posix(): path for path in files_below(folder)}
+        files = {name: path for name, path in every.items() if path.suffix.lower() in endings}
     if not files:
         wanted = "one file per client" if owner is None else "at least one such file"
         raise DataFileInvalid(f"{folder} has no {' or '.join(f'*{end}' for end in endings)}: expected {wanted}")
@@ -83,9 +104,10 @@ class ClientFolder:
     Attributes:
         files: The files by key. A key is the client's id if the file is named after it, or else the file's relative
             path.
-        hashes: The SHA-256 of each file, by key.
+        hashes: The SHA-256 of each file, by key, and of each part of a warehouse's table, by its path.
         clients: The client's id of each file, by key.
         origins: For each file's path, the name of the file or folder at the top that it belongs to.
+        partitions: The columns that the tables get from the folders above them.
         tests: An owner's files that are named as a test or validation split.
     """
 
@@ -97,6 +119,7 @@ class ClientFolder:
         listing: Listing | None = None,
         *,
         trains: bool = True,
+        names_clients: bool = True,
     ) -> None:
         """List the files, and read their hashes.
 
@@ -106,23 +129,26 @@ class ClientFolder:
             owner: If given, the client of all files.
             listing: The files, if the caller has chosen them already.
             trains: With True, an owner's `tests` are left out. With False, only they are kept, if there are any.
+            names_clients: False if an option says who the clients are.
 
         Raises:
             DataFileInvalid: there are no files, one is empty, or the names do not show their clients.
         """
         if listing is None:
             self._remarks = Remarks()
-            files = list_client_files(folder, endings, owner, self._remarks)
+            files = list_client_files(folder, endings, owner, self._remarks, names_clients=names_clients)
         else:
             self._remarks = deepcopy(listing[1])
             files = dict(listing[0])
         # Drop accidental copies, assign the other files to clients, and then leave out an owner's test files, or with
         # `trains=False` all but these.
-        hashes = {name: hash_file(path) for name, path in files.items()}
-        for name in sorted(find_copies(hashes)):
+        hashes = {name: hash_file(path) for name, path in files.items() if not path.is_dir()}
+        # Equal files in different partitions have different rows.
+        loose = {name: digest for name, digest in hashes.items() if not any(map(is_partition, name.split("/")[:-1]))}
+        for name in sorted(find_copies(loose)):
             self._remarks.name(SKIPPED_COPIES, name)
             del files[name]
-        self.tests = [] if owner is None else _find_test_files([*files], self._remarks)
+        self.tests = [] if owner is None or folder in files.values() else _find_test_files([*files], self._remarks)
         clients = _assign_clients(folder, [*files], self._remarks) if owner is None else dict.fromkeys(files, owner)
         left_out = {*self.tests}
         reason = "Skipped, because they are a test set"
@@ -136,8 +162,25 @@ class ClientFolder:
         }
         self.files = {key: files[name] for name, key in keys.items()}
         self.origins = {files[name]: name.partition("/")[0] for name in keys}
-        self.hashes = {key: hashes[name] for name, key in keys.items()}
+        self.hashes: dict[str, str] = {}
+        for name, key in keys.items():
+            self.hashes |= {key: hashes[name]} if name in hashes else hash_folder(files[name], folder)
         self.clients = {key: clients[name] for name, key in keys.items()}
+        self._path = folder
+        # The column by whose partitions the clients are named. It is no input, unless the task has it.
+        tops = {name.partition("/")[0] for name in keys if "/" in name} if names_clients and owner is None else set()
+        self._client_columns = [*read_partitions(tops)]
+        withheld = self._client_columns if may_name_clients(tops) else []
+        self.partitions = [name for name in list_varying_partitions(keys) if name not in withheld]
+
+    def check_clients(self, labels: Collection[str]) -> None:
+        """Raise `DataFileInvalid` if the clients would be the partitions by one of these columns of labels."""
+        for name in self._client_columns:
+            if plain(name) in map(plain, labels):
+                raise DataFileInvalid(
+                    f"{self._path} is divided by its label, {name}, so its folders are no clients: "
+                    f"expected {option('client_column', 'NAME')} or {option('clients', 'N')}"
+                )
 
     def remarks(self, *, are_clients: bool = True) -> Remarks:
         """Return a copy of the remarks, which name the files that are left out, and how the clients are named.
@@ -392,7 +435,9 @@ def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
 
 
 def hash_file(path: Path) -> str:
-    """Return a file's SHA-256, or raise `DataFileInvalid` if it is empty."""
+    """Return a file's SHA-256, or raise `DataFileInvalid` if it is empty. A warehouse's folder has that of its files."""
+    if path.is_dir():
+        return hashlib.sha256(repr(hash_folder(path, path)).encode()).hexdigest()
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected a client's examples")
     with path.open("rb") as opened:

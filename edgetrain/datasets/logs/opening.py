@@ -56,9 +56,11 @@ from edgetrain.inputs.logs.split_clocks import list_clock_columns
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.labels import USUAL, find_usual_column
-from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.partitions import is_partition
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouses import read_stored_table
 from edgetrain.tasks.base import Task, advise_generating
 
 LOG_FILES: Final = ClassFiles(noun="logs", example="log.csv", endings=ENDINGS, are_logs=True)
@@ -200,10 +202,30 @@ class _Opener:
         self._taken: tuple[str, ...] = (*filter(None, roles), *tables.ignored)
         self._reading = replace(reading, names=(*reading.names, *self._taken))
         self._remarks = Remarks()
-        files = {} if folder.frames else list_client_files(folder.path, ENDINGS, given.owner, self._remarks)
-        self._files = LogFolder(files, self._reading)
+        self._files = self._list_files(joins_parts=True)
         self._sensors = Sensors()
         self._logs: dict[str, LogFiles] = {}
+
+    def _list_files(self, *, joins_parts: bool) -> LogFolder:
+        folder = self._folder
+        if folder.frames:
+            return LogFolder({}, self._reading)
+        self._remarks = Remarks()
+        files = list_client_files(
+            folder.path,
+            ENDINGS,
+            folder.options.owner,
+            self._remarks,
+            names_clients=folder.options.names_clients,
+            joins_parts=joins_parts,
+        )
+        return LogFolder(files, self._reading)
+
+    def _separate_parts(self) -> None:
+        """Take each part of a warehouse for a log of its own, as the files in the folder of a class are."""
+        if any(path.is_dir() for path in self._files.files.values()):
+            self._files = self._list_files(joins_parts=False)
+            self._logs = self._files.find_logs(self._sensors, (), self._remarks)
 
     @property
     def may_have_file_labels(self) -> bool:
@@ -301,10 +323,10 @@ class _Opener:
         # Each log is represented by its first file, so that the rules for clients' files apply to whole logs.
         listing = dict(zip(self._logs, by_first, strict=True)), self._remarks
         found = self._folder.find_client_files(ENDINGS, listing)
+        found.check_clients([*filter(None, [column])])
         logs = [Log(key, by_first[path], found.clients[key], found.origins[path]) for key, path in found.files.items()]
         logs = [self._name_by_path(log) if len(log.files) > 1 else log for log in logs]
-        are_clients = options.client_column is None and options.clients is None
-        return Logs(logs, options, sensors, found.remarks(are_clients=are_clients))
+        return Logs(logs, options, sensors, found.remarks(are_clients=options.names_clients))
 
     def try_file_labels(self, column: str, classes: Sequence[str]) -> Logs | None:
         """Return the logs with one class for each, or None if their labels are expected in the `column`.
@@ -315,6 +337,9 @@ class _Opener:
         if self._folder.options.labels.labels_from is not None:
             if self._folder.frames:
                 raise UsageError(f"{option('labels_from')} is for files: expected a column of labels in each DataFrame")
+            return self.label_by_files(column, classes)
+        # Classes such as `label=walk` are the whole names of folders, and not the values of a column.
+        if any(name in path.parts for name in filter(is_partition, classes) for path in self._folder.files):
             return self.label_by_files(column, classes)
         with_column = {name for name, files in self._logs.items() if self._has_column(files, column)}
         # Usually one log with the column decides for all. But an owner's folder may mix both kinds, because the
@@ -384,6 +409,8 @@ class _Opener:
 
     def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
         """Return the class, client and split of each log that is not in `with_column`, from paths or side files."""
+        if not with_column:
+            self._separate_parts()
         options = self._folder.options.labels
         # `sort_files` would look for this column in a table that lists the logs, but it is in the logs themselves.
         if self._find_client_column() is not None:
@@ -425,7 +452,7 @@ class _Opener:
     def _read_first(self, logs: Mapping[str, LogFiles]) -> Table:
         """Return the first table with rows. A file that cannot be read is tried last, so that it raises only then."""
         paths = sorted(map(self._choose_main_file, logs.values()), key=lambda path: self._files.read_head(path) is None)
-        tables = (read_table(path, self._reading) for path in paths)
+        tables = (read_stored_table(path, self._reading) for path in paths)
         if self._folder.frames:
             tables = (table for _, table in Tables(self._folder.frames, self._options).read(self._reading, Remarks()))
         if (first := next(filter(len, tables), None)) is None:

@@ -9,7 +9,7 @@ expected. `Remarks` collects notes for the user, each with the files that it con
 """
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -26,10 +26,11 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.headers import choose_sheet
 from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
-from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import NoTable, read_sheets
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouses import read_stored_table
 
 
 @dataclass(frozen=True)
@@ -67,6 +68,11 @@ class TableOptions:
         """The column of the rows' sources, if the user or the owner has named one."""
         return self.person_column or (None if self.sources == NO_SOURCES else self.sources)
 
+    @property
+    def names_clients(self) -> bool:
+        """Whether the tables' names are the clients: no column names those, and none are made up."""
+        return self.client_column is None and self.clients is None
+
 
 class Tables:
     """Tables by the name of their client: the files of a folder, one file, or DataFrames."""
@@ -80,7 +86,11 @@ class Tables:
         self.options = options
         # The file that was read last: its path, how it was read, and its table.
         self._last: tuple[Path, Reading, Table] | None = None
-        given = ClientFolder(given, ENDINGS, options.owner) if isinstance(given, Path) else given
+        given = (
+            ClientFolder(given, ENDINGS, options.owner, names_clients=options.names_clients)
+            if isinstance(given, Path)
+            else given
+        )
         # The tables are either in `_folder` or in `_frames`, which has the DataFrames by client id.
         self._folder = given if isinstance(given, ClientFolder) else None
         frames = {} if isinstance(given, ClientFolder) else given
@@ -100,11 +110,15 @@ class Tables:
 
     def remarks(self) -> Remarks:
         """Return new remarks, which name the files that are left out and the clients that are renamed."""
-        # The tables' names are the clients, unless a column names those, or the rows are divided among made-up ones.
-        are_clients = (self.options.client_column, self.options.clients) == (None, None)
+        are_clients = self.options.names_clients
         remarks = Remarks() if self._folder is None else self._folder.remarks(are_clients=are_clients)
         client_ids(self._names if are_clients else (), remarks)
         return remarks
+
+    def check_clients(self, labels: Collection[str]) -> None:
+        """Raise `DataFileInvalid` if the clients would be the partitions by one of these columns of labels."""
+        if self._folder is not None:
+            self._folder.check_clients(labels)
 
     def read(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
         """Yield the tables that have rows, with their clients.
@@ -138,6 +152,7 @@ class Tables:
             yield client, self.read_frame(client, frame, reading)
         if (folder := self._folder) is None:
             return
+        reading = replace(reading, names=(*reading.names, *folder.partitions))
         has_others = any(path.suffix.lower() != ".txt" for path in folder.files.values())
         for key, path in folder.files.items():
             if _is_prose(path, reading, has_others=has_others):
@@ -172,7 +187,7 @@ class Tables:
         """Read a file, or return it from the cache, because an import reads its first table twice in a row."""
         if self._last is None or self._last[:2] != (path, reading):
             self._last = None  # frees the previous table before the next one is read
-            self._last = path, reading, read_table(path, reading)
+            self._last = path, reading, read_stored_table(path, reading)
         # Callers add notes, which must not reach the cached table.
         return replace(self._last[2], notes=[*self._last[2].notes])
 
@@ -209,7 +224,7 @@ def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
 
     Only a `README.txt` is examined, or any `.txt` file if the folder `has_others`: files with another extension.
     """
-    if path.suffix.lower() != ".txt" or not (has_others or path.stem.lower() == "readme"):
+    if path.suffix.lower() != ".txt" or path.is_dir() or not (has_others or path.stem.lower() == "readme"):
         return False
     try:
         _, top, _ = choose_sheet(str(path), read_sheets(path, reading.encoding, ()), reading.names)

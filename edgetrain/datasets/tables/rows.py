@@ -49,9 +49,9 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
 from edgetrain.inputs.tables.examples import describe_skipped
-from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import describe_unknown_categories
+from edgetrain.inputs.tables.warehouses import read_stored_table
 from edgetrain.tasks.base import Task
 
 
@@ -121,6 +121,7 @@ class TableSource(ClientSource):
         self.has_owners = options.clients is None  # the clients are real, and not made up
         self._ids = TableIds(options, self._form, hold_out)
         check_columns(task, self._form, options)
+        tables.check_clients(self._form.learned)
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
                 check_label_column(task, table, options.label_column)
@@ -202,7 +203,7 @@ class TableSource(ClientSource):
 
     def read(self, file: Path) -> Table:
         """Read a further table as the clients' tables are read."""
-        return read_table(file, self.reading)
+        return read_stored_table(file, self.reading)
 
     def read_frame(self, name: str, frame: Any) -> Table:
         """Read a further DataFrame, or a dict of columns, as the clients' tables are read."""

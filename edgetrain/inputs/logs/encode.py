@@ -44,6 +44,7 @@ from edgetrain.inputs.tables.line_limits import read_piped_text
 from edgetrain.inputs.tables.pieces import read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouses import read_stored_table
 
 #: A larger file is read in pieces if possible. A file that would fit into a request is read whole, as the API does.
 WHOLE_FILE_BYTES: Final = limits.PREDICTION_BYTES
@@ -55,13 +56,18 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
     A large file is read in pieces, with bounded memory, unless its rows have to be sorted or joined, or a row of totals
     has to be skipped.
     """
+    if isinstance(name := getattr(file, "name", None), str) and (path := Path(name)).is_file():
+        return encode_path(settings, path, origin)
+    # A pipe or a request's body can be read only once.
     reading = make_reading(settings, origin.reading or Reading())
-    # There are three cases: a pipe or a request's body is read once, a large file in order is read in pieces, and any
-    # other file is read whole.
-    if not (isinstance(name := getattr(file, "name", None), str) and (path := Path(name)).is_file()):
-        body = read_piped_text(file, origin.where)
-        table = read_table(Path(origin.where), reading, body, max_columns=origin.options.get("max_columns"))
-        return encode_table(settings, table, origin)
+    body = read_piped_text(file, origin.where)
+    table = read_table(Path(origin.where), reading, body, max_columns=origin.options.get("max_columns"))
+    return encode_table(settings, table, origin)
+
+
+def encode_path(settings: Windows, path: Path, origin: InputOrigin) -> Iterator[ExampleBatch]:
+    """Do the same as `encode_file` for a file on the disk, or for a warehouse's folder, which is read whole."""
+    reading = make_reading(settings, origin.reading or Reading())
     # Recognising a last row of totals needs all rows, and so does joining sensors.
     if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
@@ -73,7 +79,7 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         # Pieces cannot be sorted, so this works only if the first one shows that the rows are in order.
         if (np.diff(order) > 0).all():
             return _encode_pieces(settings, chain([first], pieces), columns, origin)
-    return encode_table(settings, read_table(path, reading), origin)
+    return encode_table(settings, read_stored_table(path, reading), origin)
 
 
 def group_recordings(

@@ -28,9 +28,9 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.times import list_named_clocks
-from edgetrain.inputs.tables.headers import read_top_rows
-from edgetrain.inputs.tables.reading import Reading, build_table, find_layout, read_table
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouses import read_head, read_stored_table
 
 #: The remark that names the side files.
 SIDE_FILES: Final = "Skipped side files, which lack the channels"
@@ -137,8 +137,8 @@ class LogFolder:
 def read_log(files: LogFiles, reading: Reading, sensors: Sensors) -> Table:
     """Return a log as one table with a column for each channel, or raise `DataFileInvalid`."""
     if WHOLE in files:
-        return sensors.spread_rows(read_table(files[WHOLE], reading))
-    return sensors.join_tables({sensor: read_table(path, reading) for sensor, path in files.items()})
+        return sensors.spread_rows(read_stored_table(files[WHOLE], reading))
+    return sensors.join_tables({sensor: read_stored_table(path, reading) for sensor, path in files.items()})
 
 
 def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
@@ -202,10 +202,7 @@ def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Tab
 def _read_head(path: Path, reading: Reading) -> Table | None:
     """Return a file's first rows, with columns renamed as the user has asked. Return None if it cannot be read."""
     try:
-        layout = find_layout(path, reading)
-        # Rows of another width would be refused, and the head only has to show the columns.
-        rows = [row for row in read_top_rows(layout.sheet) if len(row[1]) == len(layout.header.names)]
-        head = build_table(path, reading, layout, rows)
+        head = read_head(path, reading)
     except DataFileInvalid:
         return None
     new_names = {plain(old): new for old, new in reading.rename_columns.items()}

@@ -40,10 +40,12 @@ from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instan
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
+from edgetrain.inputs.tables.nested import flatten_row
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouse_files import is_table
+from edgetrain.inputs.tables.warehouses import read_stored_table
 
 #: A text file beside other tables is a description of them.
 TEXT: Final = ".txt"
@@ -61,12 +63,13 @@ class Encoder(InputEncoder):
     def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
         """Group a folder's files by format, in order of preference: tables, JSON, arrays, and `.txt` files."""
         return [
-            select_endings(files, *endings) for endings in ({*ENDINGS} - {TEXT}, JSON_ENDINGS, ARRAY_ENDINGS, [TEXT])
+            select_tables(files),
+            *(select_endings(files, *endings) for endings in (JSON_ENDINGS, ARRAY_ENDINGS, [TEXT])),
         ]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the table in a file, or in the text of a pipe."""
-        if path.is_file():
+        if path.is_file() or path.is_dir():
             return self._read_table(path, origin)
         with as_input_invalid(), path.open("rb") as pipe:
             return self._read_table(path, origin, read_piped_text(pipe, origin.where))
@@ -89,7 +92,7 @@ class Encoder(InputEncoder):
 
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file, unread. A pipe is read at once, because finding its table takes several readings."""
-        if not path.is_file():
+        if not (path.is_file() or path.is_dir()):
             return self.read_file(path, origin)
         return TableFile(path, origin)
 
@@ -139,7 +142,7 @@ class Encoder(InputEncoder):
                 # others, so the file is then read whole.
                 tables: Iterable[Table]
                 if reading.totals == "skip":
-                    tables = [read_table(file.path, reading)]
+                    tables = [read_stored_table(file.path, reading)]
                 else:
                     tables = read_pieces(file.path, reading)
                 for table in map(self.form.align_new_rows, tables):
@@ -155,7 +158,14 @@ class Encoder(InputEncoder):
     ) -> Table:
         with as_input_invalid():
             reading = self.form.request(origin.reading or Reading())
+            if body is None:
+                return self.form.align_new_rows(read_stored_table(path, reading))
             return self.form.align_new_rows(read_table(path, reading, body, max_columns=max_columns))
+
+
+def select_tables(files: Sequence[Path]) -> list[Path]:
+    """Return the files and the folders that are tables, except `.txt` files."""
+    return [file for file in files if file.suffix.lower() != TEXT and is_table(file)]
 
 
 def build_table(
@@ -169,10 +179,11 @@ def build_table(
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
     unused_keys = dict[str, None]()
-    for number, instance in enumerate(instances):
+    for number, given in enumerate(instances):
         row = f"{where}, {unit} {first + number}"
-        if not isinstance(instance, Mapping):
+        if not isinstance(given, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
+        instance = flatten_row(given, names)
         # The object's key for each column. Usually the keys are exactly the names, and need no matching.
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):

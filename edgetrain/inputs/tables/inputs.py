@@ -11,6 +11,7 @@ without a number, and its `gaps`, which marks the cells that have no value at al
 import re
 import shlex
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import Final
 
 import numpy as np
@@ -99,6 +100,12 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
     Raises:
         DataFileInvalid: there are too few or too many, or one of them is an index.
     """
+    # The task may have been written for the columns in the files, without those in the names of their folders.
+    if len(own := [place for place in places if place in kept or table.names[place] not in table.partitions]) < len(
+        places
+    ):
+        with suppress(DataFileInvalid):
+            return plain_inputs(table, own, count, task, kept)
     # Drop the columns that have neither a name nor a value. `numbers` are those with at least one number.
     places = [place for place in places if table.names[place] or not table.numbers(place).gaps.all()]
     numbers = [place for place in places if place in kept or not np.isnan(table.numbers(place).values).all()]

@@ -1,111 +1,181 @@
-"""Read the rows of a Parquet file. pyarrow is imported only for such a file, because devices lack it.
+"""Read the rows of a Parquet file, or of many that are one table. pyarrow is imported only then: devices lack it.
 
 A `Row` is a row's number and its cells as Python values. A `Block` has many rows as one array for each column, which is
-faster for large files. Each function imports what it needs of pyarrow.
+faster for large tables. `known` are the names and categories that the reader expects (`nested.py`).
 """
 
-from collections.abc import Iterator
-from itertools import islice
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import batched, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Array
 from edgetrain.common.phases import track
-from edgetrain.common.text.numbers import Cell
+from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.blocks import Block, Row, Rows, encode_cells
+from edgetrain.inputs.tables import text_rows
+from edgetrain.inputs.tables.blocks import Block, Row, Rows
 
 if TYPE_CHECKING:
     from pyarrow.parquet import ParquetFile
 
-#: Rows that are read from a Parquet file at a time.
+#: Rows that become Python's values at a time.
 PARQUET_ROWS: Final = 1_000
-#: What pyarrow raises for a value that Python's types cannot hold, such as a date after the year 9999, or text that is
-#: not UTF-8.
-PARQUET_CELL_ERRORS: Final = (OverflowError, ValueError)
-#: Whole numbers below this keep all their digits as floats.
-MAX_WHOLE: Final = 1e15
+#: The parts in one of pyarrow's data sets, which keeps the metadata of all its files in memory.
+OPEN_PARTS: Final = 64
 
 
-def read_parquet_rows(path: Path) -> Iterator[Row]:
-    """Yield the names as row 0, and then all rows, or raise `DataFileInvalid` if the file is damaged."""
-    from pyarrow import ArrowException
+@dataclass(frozen=True)
+class ArrowRows:
+    """The rows of the table at `path`, which `read` yields as Arrow's batches. `count` is their number, or 0 if unknown.
 
-    file = _open(path)
-    yield 0, [*file.schema_arrow.names]
-    number = 0
-    try:
-        for batch in file.iter_batches(PARQUET_ROWS):
-            for cells in zip(*(_convert_column(column) for column in batch.columns), strict=True):
-                number += 1
-                yield number, cells
-    except (ArrowException, OSError) as error:
-        raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
-
-
-def read_parquet_pieces(path: Path, begin: int, *, min_rows: int, piece_bytes: int) -> Iterator[Rows]:
-    """Yield a file's rows in pieces, for a caller that wants those after the row `begin`.
-
-    If `begin` is 0, a file of at least `min_rows` gives blocks of about `piece_bytes`. Otherwise the pieces are lists
-    of all rows, including the names. Raises `DataFileInvalid` if the file is damaged.
+    All methods raise `DataFileInvalid` if a file is damaged.
     """
-    from pyarrow import ArrowException
 
+    path: Path
+    schema: Any
+    read: Callable[[], Iterator[Any]]
+    count: int = 0
+    #: The columns that come from the names of folders.
+    partitions: tuple[str, ...] = ()
+
+    def list_names(self, known: Collection[str] = ()) -> list[str]:
+        """Return the names of the columns."""
+        import pyarrow as pa
+
+        from edgetrain.inputs.tables.arrow_cells import flatten_batch
+
+        empty = pa.record_batch([pa.nulls(0, field.type) for field in self.schema], names=self.schema.names)
+        return [name for name, _ in flatten_batch(empty, self._lengths, known)]
+
+    def read_rows(self, known: Collection[str]) -> Iterator[Row]:
+        """Yield the names as row 0, and then all rows."""
+        from edgetrain.inputs.tables.arrow_cells import convert_to_cells, flatten_batch
+
+        yield 0, self.list_names(known)
+        for before, batch in self._read_batches(PARQUET_ROWS):
+            columns = (convert_to_cells(column) for _, column in flatten_batch(batch, self._lengths, known))
+            yield from enumerate(zip(*columns, strict=True), before + 1)
+
+    def read_pieces(self, known: Collection[str], begin: int) -> Iterator[Rows]:
+        """Yield the rows in pieces, for a caller that wants those after the row `begin`.
+
+        If `begin` is 0, a table that is not known to be small gives blocks. Otherwise the pieces are lists of all rows,
+        including the names.
+        """
+        from edgetrain.inputs.tables.arrow_cells import convert_to_array, flatten_batch
+
+        # Blocks cannot skip rows. These lists have all rows, and the caller drops those up to `begin` by their numbers.
+        if begin or 0 < self.count < text_rows.MIN_BLOCK_LINES:
+            rows = self.read_rows(known)
+            # This calls the function until it returns an empty list.
+            yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
+            return
+        size = _count_block_rows(len(self.list_names(known)))
+        for before, batch in track(f"Reading {self.path.name}", self._read_batches(size), self.count // size + 1):
+            columns = [convert_to_array(column) for _, column in flatten_batch(batch, self._lengths, known)]
+            yield Block(before + 1 + np.arange(len(batch)), columns)
+
+    @cached_property
+    def _lengths(self) -> dict[str, int]:
+        from edgetrain.inputs.tables.arrow_cells import measure_lists
+
+        return measure_lists(self.schema, (batch for _, batch in self._read_batches(PARQUET_ROWS)))
+
+    def _read_batches(self, size: int) -> Iterator[tuple[int, Any]]:
+        """Yield batches of `size` rows, however the files divide them, each after the number of the rows before it."""
+        import pyarrow as pa
+
+        before = 0
+        held: list[Any] = []
+        count = 0
+        try:
+            for batch in self.read():
+                held.append(batch)
+                count += len(batch)
+                if count >= size:
+                    joined = pa.concat_batches(held) if len(held) > 1 else batch
+                    for begin in range(0, count - size + 1, size):
+                        yield before, joined.slice(begin, size)
+                        before += size
+                    held = [joined.slice(count - count % size)]
+                    count %= size
+            if count:
+                yield before, pa.concat_batches(held)
+        except (pa.ArrowException, OSError) as error:
+            raise DataFileInvalid(f"{self.path}, after row {before + count}: {error}: the file is damaged") from error
+
+
+def open_parquet(path: Path) -> ArrowRows:
+    """Return the rows of a file, or raise `DataFileInvalid`."""
     file = _open(path)
-    # Blocks cannot skip rows. These lists have all rows, and the caller drops those up to `begin` by their numbers.
-    if begin or file.metadata.num_rows < min_rows:
-        rows = read_parquet_rows(path)
-        # This calls the function until it returns an empty list.
-        yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
-        return
-    number = 0
-    # The rows of a block, at eight bytes for each cell.
-    size = piece_bytes // (8 * len(file.schema_arrow)) + 1
-    # The columns are decoded in this thread, without Arrow's pool of threads. `track` shows the progress.
-    batches = file.iter_batches(size, use_threads=False)
-    try:
-        for batch in track(f"Reading {path.name}", batches, file.metadata.num_rows // size + 1):
-            yield Block(number + 1 + np.arange(len(batch)), [*map(_convert_to_array, batch.columns)])
-            number += len(batch)
-    except (ArrowException, OSError) as error:
-        raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
+    size = _count_block_rows(file.metadata.num_columns)
+    return ArrowRows(
+        path, file.schema_arrow, lambda: _open(path).iter_batches(size, use_threads=False), file.metadata.num_rows
+    )
 
 
-def _convert_to_array(column: Any) -> Array:
-    """Return a Parquet file's column as that of a `Block`.
+def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence[str]) -> ArrowRows:
+    """Return the rows of a folder's parts, whose folders give the columns `partitions` unless the files have them.
 
-    Numbers become float64, with NaN for a null, unless they are integers that would lose digits. Texts and time stamps
-    become an array of text, in which a null is empty. Any other column keeps its Python objects.
+    A part has gaps in the columns that only others have. Raises `DataFileInvalid` if their types contradict each other.
     """
-    from pyarrow import types
+    import pyarrow as pa
+    import pyarrow.dataset as ds
 
-    if types.is_floating(column.type) or types.is_integer(column.type):
-        values: Array = column.to_numpy(zero_copy_only=False).astype(np.float64)
-        if types.is_floating(column.type) or not (np.abs(values) >= MAX_WHOLE).any():
-            return values
-    cells = _convert_column(column)
-    if types.is_timestamp(column.type) or all(isinstance(cell, str | None) for cell in cells):
-        return encode_cells(["" if cell is None else str(cell) for cell in cells])
-    return np.array(cells, object)
+    schema = last = pa.schema([])
+    count = 0
+    # The columns that all files have.
+    shared = {*map(plain, partitions)}
+    for part in parts:
+        file = _open(part)
+        count += file.metadata.num_rows
+        # The columns of a part without rows may have any type.
+        if file.metadata.num_rows and not file.schema_arrow.equals(last):
+            last = file.schema_arrow
+            shared &= {*map(plain, last.names)}
+            try:
+                schema = pa.unify_schemas([schema, _loosen(last)], promote_options="permissive")
+            except pa.ArrowException as error:
+                raise DataFileInvalid(
+                    f"{part} does not fit the parts before it ({error}): expected one table"
+                ) from error
+    if not count:
+        return ArrowRows(folder, _open(parts[0]).schema_arrow, lambda: iter(()))
+    # As texts, values such as 007 keep their spelling.
+    added = pa.schema((name, pa.string()) for name in partitions if plain(name) not in shared)
+    schema = pa.schema([*added, *(field for field in schema if field.name not in added.names)])
+
+    def read() -> Iterator[Any]:
+        for group in batched(parts, OPEN_PARTS, strict=False):
+            dataset = ds.dataset(
+                [str(part.absolute()) for part in group],
+                schema,
+                "parquet",
+                partitioning=ds.partitioning(added, flavor="hive"),
+                partition_base_dir=str(folder.absolute()),
+            )
+            for part in dataset.get_fragments():
+                yield from part.to_batches(schema, batch_size=_count_block_rows(len(schema)), use_threads=False)
+
+    return ArrowRows(folder, schema, read, count, tuple(added.names))
 
 
-def _convert_column(column: Any) -> list[Cell]:
-    """Return a column's values. Lists and records become text."""
-    try:
-        cells = column.to_pylist()
-    except PARQUET_CELL_ERRORS:
-        cells = [*map(_convert_scalar, column)]
-    return [str(cell) if isinstance(cell, list | dict) else cell for cell in cells]
+def _loosen(schema: Any) -> Any:
+    """Return a part's columns without what may differ between parts: a dictionary, or that a column has no nulls."""
+    import pyarrow as pa
+
+    return pa.schema(
+        (one.name, one.type.value_type if pa.types.is_dictionary(one.type) else one.type) for one in schema
+    )
 
 
-def _convert_scalar(scalar: Any) -> Any:
-    """Return a value, or else a text that is refused with its row if the column is used."""
-    try:
-        return scalar.as_py()
-    except PARQUET_CELL_ERRORS:
-        return f"an invalid {scalar.type}"
+def _count_block_rows(columns: int) -> int:
+    """Return the rows of a block, at eight bytes for each cell."""
+    return text_rows.PIECE_CHARACTERS // (8 * max(columns, 1)) + 1
 
 
 def _open(path: Path) -> "ParquetFile":

@@ -13,25 +13,28 @@ from pathlib import Path
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.inputs.tables.reading import Reading, Skipped, find_layout, join_pieces, read_rows
-from edgetrain.inputs.tables.renaming import apply_renames
+from edgetrain.inputs.tables.reading import Reading, Skipped, join_pieces, read_rows
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouses import complete_table, find_stored_layout, read_stored_table
 from edgetrain.notes import find_note
 
 
 def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
-    """Yield a file's rows as tables, of which some may be empty. Raises as `read_table` does.
+    """Yield the rows of a file or a folder as tables, of which some may be empty. Raises as `read_stored_table` does.
 
-    Unlike `read_table`, it does not remove rows that are totals of other rows.
+    Unlike that, it does not remove rows that are totals of other rows. A folder of text is one piece.
     """
-    layout = find_layout(path, reading)
+    if (found := find_stored_layout(path, reading)) is None:
+        yield read_stored_table(path, reading)
+        return
+    layout = found[0]
     # It collects the lines that are not rows. They become notes of the current piece, and are then forgotten.
     skipped = Skipped()
     for piece in read_rows(reading, layout, skipped):
         # A `Spool` holds a table's cells. Each piece gets a new one, so that earlier pieces can be freed.
         table = join_pieces(path, reading, layout, [piece], skipped, Spool())
         skipped.clear()
-        yield apply_renames(reading.apply(table), reading.rename_columns, reading.rename_values)
+        yield complete_table(reading.apply(table), path, reading)
 
 
 class PieceNotes:

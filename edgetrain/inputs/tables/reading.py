@@ -97,6 +97,8 @@ class Reading:
     #: Whether the file is a log, whose last line may be cut off. The default is None, because any other value, even
     #: False, would become part of the ids of data sets and so change them.
     is_log: bool | None = None
+    #: The columns that are empty if the file lacks them, because other parts of its table have them.
+    filled: tuple[str, ...] = ()
 
     @classmethod
     def from_options(cls, options: ReadingOptions) -> Self:

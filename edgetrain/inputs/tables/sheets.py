@@ -21,14 +21,13 @@ from edgetrain import limits
 from edgetrain.common.installation import install_command
 from edgetrain.common.text.folders import refuse_pipe
 from edgetrain.errors import DataFileInvalid, ExtraMissing
-from edgetrain.inputs.tables import text_rows
 
 # The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
 from edgetrain.inputs.tables.file_bytes import open_bytes
 from edgetrain.inputs.tables.line_limits import PART_BYTES, check_line_lengths, check_line_widths, read_parts
-from edgetrain.inputs.tables.parquet import read_parquet_pieces, read_parquet_rows
+from edgetrain.inputs.tables.parquet import open_parquet
 from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.text_encoding import SEPARATOR_LINE, find_table_encoding, is_binary
 from edgetrain.inputs.tables.text_rows import TextFile
@@ -102,10 +101,8 @@ def read_sheets(
         return _workbook(path)
     if signature == PARQUET:
         _require_reader(path, "pyarrow")
-        pieces = partial(
-            read_parquet_pieces, path, min_rows=text_rows.MIN_BLOCK_LINES, piece_bytes=text_rows.PIECE_CHARACTERS
-        )
-        return [Sheet(path.name, partial(read_parquet_rows, path), pieces=pieces)]
+        rows = open_parquet(path)
+        return [Sheet(path.name, partial(rows.read_rows, known), pieces=partial(rows.read_pieces, known))]
     if not is_typed and is_binary(path, beginning, encoding):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
     longest_line = _check_line_lengths(path, body)

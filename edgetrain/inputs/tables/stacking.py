@@ -20,7 +20,7 @@ def set_column(table: Table, name: str, text: str) -> Table:
     return replace(
         table,
         names=(*(table.names[place] for place in kept), name),
-        columns=[*(table.columns[place] for place in kept), _repeat_text(text, len(table))],
+        columns=[*(table.columns[place] for place in kept), repeat_text(text, len(table))],
         # `units` and `categorical` go by the positions of the columns, and `_read` caches their numbers, so all three
         # are reset.
         units=(),
@@ -48,6 +48,7 @@ def stack_tables(tables: Sequence[Table]) -> Table:
         notes=[*dict.fromkeys(note for table in tables for note in table.notes)],
         units=(),
         categorical=(),
+        partitions=tuple(dict.fromkeys(name for table in tables for name in table.partitions)),
         _read={},
     )
 
@@ -57,7 +58,7 @@ def _stack_column(tables: Sequence[Table], name: str) -> Cells:
     parts: list[Cells] = []
     for table in filter(len, tables):
         place = table.find(name)
-        parts.append(_repeat_text("", len(table)) if place is None else table.columns[place])
+        parts.append(repeat_text("", len(table)) if place is None else table.columns[place])
     packed = [part for part in parts if isinstance(part, PackedColumn)]
     if parts and len(packed) == len(parts):
         return PackedColumn.join(packed)
@@ -66,7 +67,7 @@ def _stack_column(tables: Sequence[Table], name: str) -> Cells:
     return np.array([cell for part in parts for cell in part.tolist()], "T" if are_texts else object)
 
 
-def _repeat_text(text: str, rows: int) -> PackedColumn:
+def repeat_text(text: str, rows: int) -> PackedColumn:
     """Return a column with this text in each row. Packed cells are UTF-8, so a lone surrogate becomes `?`."""
     cells = np.full(rows, text.encode(errors="replace"))
     if text:

@@ -88,6 +88,12 @@ DURATION: Final = re.compile(r"-?\d+ days?(,? \+?\d+:\d\d:[\d.]+)?")
 HAS_DURATIONS: Final = Note(
     "it has durations: convert them to numbers, in pandas with .dt.total_seconds()", "unusable_column"
 )
+#: A list or a map that has given no columns (`nested.py`).
+NESTED: Final = re.compile(r"\[.*\]|\{.*\}")
+IS_NESTED: Final = Note(
+    "it has maps, or lists that differ in length or have further lists or records: derive columns from them",
+    "unusable_column",
+)
 MOSTLY_DIFFERENT: Final = Note("most of its values in the sample differ, as ids do", "mostly_different")
 IS_EMPTY: Final = Note("it is empty", "unusable_column")
 HAS_NO_NAME: Final = "it has no name"
@@ -389,6 +395,8 @@ class ColumnSurvey:
         # them differ.
         different = count if count <= REMEMBERED else self.different
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
+        if (is_free or count > MAX_CATEGORIES) and not self.is_kept and all(map(NESTED.fullmatch, self.texts.values())):
+            return IS_NESTED
         if (is_free or count > MAX_CATEGORIES) and not self.is_kept and are_sentences(self.texts):
             return HAS_DURATIONS if all(map(DURATION.fullmatch, self.texts.values())) else IS_TEXT
         if count > REMEMBERED:

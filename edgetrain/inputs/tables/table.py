@@ -85,6 +85,8 @@ class Table:
     units: tuple[str, ...] = ()
     #: The positions of the columns whose type says that they have categories, even if these are numbers.
     categorical: Collection[int] = ()
+    #: The names of the columns that come from the names of folders.
+    partitions: tuple[str, ...] = ()
     notes: list[tuple[str, str]] = field(default_factory=list)
     #: A remark about a guessed encoding, for the end of error messages.
     doubt: str = ""

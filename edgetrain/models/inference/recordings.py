@@ -45,7 +45,7 @@ from edgetrain.inputs.encoders import (
 )
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_option
-from edgetrain.inputs.tables.encode import TEXT, build_table
+from edgetrain.inputs.tables.encode import TEXT, build_table, select_tables
 from edgetrain.inputs.tables.table import Table
 
 #: A key of JSON rows becomes a column if the task has that column, or if at least this share of the rows has the key.
@@ -64,13 +64,13 @@ class RecordingEncoder(InputEncoder):
         """
         endings = {*self.kind.endings}
         return [
-            select_endings(files, *endings - {TEXT}),
+            select_tables(files) if self.kind.reads_tables else select_endings(files, *endings - {TEXT}),
             *super().group_files(files),
             select_endings(files, *endings & {TEXT}),
         ]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
-        """Return the file as a recording."""
+        """Return the file as a recording. A folder is a warehouse's table."""
         return Recordings([Recording(path, origin)])
 
     def join_files(self, read: Sequence[NamedInputs], remarks: Remarks, /) -> Sequence[NamedInputs]:
@@ -205,6 +205,9 @@ class RecordingEncoder(InputEncoder):
             yield from self.kind.load_module("encode").encode_table(settings, content, origin)
             return
         try:
+            if isinstance(content, Path) and content.is_dir():
+                yield from self.kind.load_module("encode").encode_path(settings, content, origin)
+                return
             if isinstance(content, Mapping):
                 yield from self.kind.load_module("encode").encode_files(settings, content, origin)
                 return

@@ -43,6 +43,7 @@ from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.refusals import (
+    as_input_invalid,
     describe_expected_instance,
     make_wrong_input_error,
     name_instances,
@@ -50,6 +51,8 @@ from edgetrain.inputs.refusals import (
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.warehouse_files import gather_tables
+from edgetrain.inputs.tables.warehouses import survey_parts
 from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, parse_instances, read_input_file, takes_option
 from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
 
@@ -153,18 +156,34 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     """Read files and folders. Images form one part, and other files one part each unless the encoder joins them."""
     files: list[Path] = []
     notes: list[str] = []
+    # For each part of a warehouse's table: the columns of all its parts.
+    columns: dict[Path, tuple[str, ...]] = {}
     for path in paths:
         if not path.exists():
             raise UsageError(f"the rows are {path}, which does not exist: expected a file or a folder")
         found, others = _choose_files(encoder, path) if path.is_dir() else ([path], [])
-        files += found
+        for file in found:
+            # An answer for a row names its own file and line. A log's windows run across the parts.
+            if file.is_dir() and encoder.interface.columns:
+                with as_input_invalid():
+                    parts, names = survey_parts(file)
+                columns |= dict.fromkeys(parts, names)
+                files += parts
+            else:
+                files.append(file)
         if others:
             notes.append(f"Skipped files: {len(others):,} ({listed(others)})")
     for_logs = _select_log_options(options)
-    is_long = sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
+    is_long = any(map(Path.is_dir, files)) or sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
+    reading = Reading.from_options(options)
     read = [
         read_input_file(
-            encoder.interface, encoder.form, file, Reading.from_options(options), for_logs, is_streamed=is_long
+            encoder.interface,
+            encoder.form,
+            file,
+            replace(reading, filled=columns.get(file, ())),
+            for_logs,
+            is_streamed=is_long,
         )
         for file in files
     ]
@@ -188,6 +207,8 @@ def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list
     """Return the files below a folder that are in the model's preferred format, and the names of the others."""
     interface = encoder.interface
     files = [*files_below(folder)]
+    if encoder.kind.reads_tables:
+        files = gather_tables(folder, files)
     # `group_files` returns a list of files for each format that the model takes, with the preferred format first.
     found = next(filter(None, encoder.group_files(files)), None)
     if found is None:

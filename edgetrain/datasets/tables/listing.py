@@ -1,0 +1,64 @@
+"""List and identify the tables below a folder. A table is a file, or a warehouse's folder (`warehouse_files.py`)."""
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Iterable
+from pathlib import Path
+
+from edgetrain.common.text.folders import files_below, folders_in
+from edgetrain.datasets.splits import find_held_out
+from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
+from edgetrain.inputs.tables.table_logs import find_log
+from edgetrain.inputs.tables.warehouse_files import gather_tables, list_parts
+
+
+def list_tables(folder: Path, *, names_clients: bool = False, joins_parts: bool = True) -> list[Path]:
+    """Return the files below a folder as `gather_tables` does. Partitions such as `split=test` stay apart.
+
+    If the folder is one table and `names_clients`, its top partitions are the result, unless they are dates.
+    """
+    found = gather_tables(folder, files_below(folder), joins_parts=joins_parts, keeps_apart=find_held_out)
+    if folder not in found:
+        return found
+    tops = [top for top in folders_in(folder) if is_partition(top.name)]
+    names = [top.name for top in tops]
+    if find_log(folder) is not None:
+        is_divided = bool(find_held_out(names)) or (names_clients and may_name_clients(names))
+        return tops if is_divided else found
+    filled = {folder / part.relative_to(folder).parts[0] for part in list_parts(folder)} if names_clients else set()
+    if not filled or not filled <= {*tops} or not may_name_clients(names):
+        return found
+    # A partition alone may not show that its files are parts, and then stands for them no longer.
+    divided = (path for top in sorted(filled) for path in list_tables(top))
+    return [*dict.fromkeys([*divided, *(path for path in found if path != folder)])]
+
+
+def name_tables(folder: Path, paths: Iterable[Path]) -> dict[str, Path]:
+    """Return paths by their names within a folder. A subfolder's ends in a slash, and the folder has its own name."""
+    return {
+        folder.resolve().name if path == folder else path.relative_to(folder).as_posix() + "/" * path.is_dir(): path
+        for path in paths
+    }
+
+
+def list_varying_partitions(names: Iterable[str]) -> list[str]:
+    """Return the columns to which the folders in these names of tables give more than one value."""
+    values = defaultdict[str, set[str]](set)
+    for name in names:
+        for column, value in read_partitions(name.split("/")[:-1]).items():
+            values[column].add(value)
+    return [column for column, found in values.items() if len(found) > 1]
+
+
+def hash_folder(table: Path, top: Path) -> dict[str, str]:
+    """Return the SHA-256 of each file of a folder that is one table, by its path below `top`."""
+    hashes = {}
+    log = find_log(table)
+    for path in list_parts(table) if log is None else files_below(table):
+        with path.open("rb") as opened:
+            hashes[path.relative_to(top).as_posix()] = hashlib.file_digest(opened, "sha256").hexdigest()
+    if log is not None:
+        # A deletion may change only the log, which gets a new file for each change.
+        entries = [(path.name, path.stat().st_size) for path in files_below(log.folder)]
+        hashes[f"{table.relative_to(top).as_posix()}/"] = hashlib.sha256(repr(entries).encode()).hexdigest()
+    return hashes

@@ -1,0 +1,75 @@
+"""Turn records and lists into columns, with the same names for every format of table.
+
+- A record `contract` gives a column for each field, such as `contract.fee`.
+- Lists of numbers give `usage.0`, `usage.1` and so on, if all have one length.
+- A list of texts gives one text, joined by `SEPARATOR`.
+
+Any other value stays whole, as text, and a new task leaves it out. So does a column that the task or an option names.
+This module flattens Python's values, and `arrow_cells.py` those of Arrow.
+"""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from numbers import Real
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.text.names import plain
+
+SEPARATOR: Final = ";"
+#: The types of nested cells. pandas has arrays for the lists of a Parquet file.
+NESTED: Final = (Mapping, list, tuple, np.ndarray)
+
+
+def is_asked_whole(name: str, known: Collection[str]) -> bool:
+    """Return whether the `known` names have a column itself, and none of its fields."""
+    asked = {*map(plain, known)}
+    return plain(name) in asked and not any(one.startswith(f"{plain(name)}.") for one in asked)
+
+
+def flatten_column(name: str, cells: Sequence[Any]) -> Iterator[tuple[str, Sequence[Any]]]:
+    """Yield the columns that a column gives, with their names. None is a gap."""
+    if not any(isinstance(cell, NESTED) for cell in cells):
+        yield name, cells
+        return
+    cells = [cell.tolist() if isinstance(cell, np.ndarray) else cell for cell in cells]
+    filled = [cell for cell in cells if cell is not None]
+    if all(isinstance(cell, Mapping) for cell in filled):
+        for key in dict.fromkeys(key for cell in filled for key in cell):
+            yield from flatten_column(f"{name}.{key}", [None if cell is None else cell.get(key) for cell in cells])
+        return
+    if all(isinstance(cell, list | tuple) for cell in filled):
+        items = [item for cell in filled for item in cell if item is not None]
+        if all(isinstance(item, str) for item in items):
+            yield name, [None if cell is None else join_texts(cell) for cell in cells]
+            return
+        if all(isinstance(item, Real) for item in items) and len(lengths := {*map(len, filled)} - {0}) == 1:
+            for place in range(lengths.pop()):
+                yield f"{name}.{place}", [cell[place] if cell else None for cell in cells]
+            return
+    yield name, [None if cell is None else str(cell) for cell in cells]
+
+
+def flatten_row(row: Mapping[Any, Any], known: Collection[str]) -> Mapping[Any, Any]:
+    """Return a row with the cells that its nested values give to the `known` columns. Other values stay as they are."""
+    if not any(isinstance(value, NESTED) or value is None for value in row.values()):
+        return row
+    flat = {}
+    for key, value in row.items():
+        fields = [name for name in known if plain(name).startswith(f"{plain(str(key))}.")]
+        is_list = isinstance(value, list | tuple | np.ndarray)
+        if fields and (value is None or (is_list and not len(value))):
+            flat |= {name: None for name in fields if name not in row}
+        elif fields and (is_list or isinstance(value, Mapping)):
+            items = value.items() if isinstance(value, Mapping) else enumerate(value)
+            flat |= flatten_row({f"{key}.{field}": item for field, item in items}, fields)
+        elif is_list and all(isinstance(item, str | None) for item in value):
+            flat[key] = join_texts(value)
+        else:
+            flat[key] = value
+    return flat
+
+
+def join_texts(texts: Sequence[str | None]) -> str:
+    """Return a list of texts as one cell."""
+    return SEPARATOR.join(text for text in texts if text is not None)
