@@ -435,7 +435,7 @@ def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
 
 
 def hash_file(path: Path) -> str:
-    """Return a file's SHA-256, or raise `DataFileInvalid` if it is empty. A warehouse's folder has that of its files."""
+    """Return a file's SHA-256, or that of a warehouse's files. Raises `DataFileInvalid` if a file is empty."""
     if path.is_dir():
         return hashlib.sha256(repr(hash_folder(path, path)).encode()).hexdigest()
     if not path.stat().st_size:

@@ -373,8 +373,9 @@ class _Opener:
         owner = self._options.owner
         clients = self._options.clients
         logs = [Log(name, self._logs[name], owner or "", name) for name in sorted(with_column)]
+        names = {self._top / name: name for name in self._logs}
         for file in layout.files:
-            name = file.path.relative_to(self._top).as_posix()
+            name = names[file.path]
             client = file.client if layout.has_owners else owner or "all"
             logs.append(
                 Log(name, self._logs[name], client, file.origin, file.label, file.split is Split.TEST, file.source)

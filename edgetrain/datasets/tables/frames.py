@@ -18,6 +18,8 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.headers import number_columns
+from edgetrain.inputs.tables.nested import flatten_column
+from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.positions import name_by_position
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table, table_of_frame
@@ -39,10 +41,11 @@ def is_named(value: object) -> bool:
 
 
 def is_single_row(value: object) -> bool:
-    """Return whether the value is a dict of cells, and not one of columns."""
-    return isinstance(value, Mapping) and not any(
-        np.iterable(one) and not isinstance(one, str) for one in value.values()
-    )
+    """Return whether the value is a dict of cells, and not one of columns. Next to a cell, a dict is a record."""
+    if not isinstance(value, Mapping):
+        return False
+    many = [one for one in value.values() if np.iterable(one) and not isinstance(one, str)]
+    return not many or (len(many) < len(value) and any(isinstance(one, Mapping) for one in many))
 
 
 def list_column_names(named: Any) -> list[str]:
@@ -70,7 +73,27 @@ def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> T
         columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
         # `where` is also the table's name in notes. The last argument numbers the rows, for messages.
         table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
-    return replace(table, missing={text.lower() for text in missing})
+    return replace(_flatten(table), missing={text.lower() for text in missing})
+
+
+def _flatten(table: Table) -> Table:
+    """Return a table with the columns that its records and lists give."""
+    names: list[str] = []
+    columns: list[Cells] = []
+    categorical = set[int]()
+    for place, (name, cells) in enumerate(zip(table.names, table.columns, strict=True)):
+        first = next((cell for cell in cells if cell is not None), None) if cells.dtype == object else None
+        # A tuple may be a category.
+        if isinstance(first, Mapping | list | np.ndarray):
+            for field, values in flatten_column(name, cells.tolist()):
+                names.append(field)
+                columns.append(np.array(values, object))
+            continue
+        if place in table.categorical:
+            categorical.add(len(names))
+        names.append(name)
+        columns.append(cells)
+    return replace(table, names=tuple(names), columns=columns, categorical=categorical)
 
 
 def apply_header_option(table: Table, reading: Reading) -> Table:

@@ -5,9 +5,9 @@ from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
 
-from edgetrain.common.text.folders import files_below, folders_in
+from edgetrain.common.text.folders import files_below
 from edgetrain.datasets.splits import find_held_out
-from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
+from edgetrain.inputs.tables.partitions import may_name_clients, read_partitions
 from edgetrain.inputs.tables.table_logs import find_log
 from edgetrain.inputs.tables.warehouse_files import gather_tables, list_parts
 
@@ -20,16 +20,15 @@ def list_tables(folder: Path, *, names_clients: bool = False, joins_parts: bool 
     found = gather_tables(folder, files_below(folder), joins_parts=joins_parts, keeps_apart=find_held_out)
     if folder not in found:
         return found
-    tops = [top for top in folders_in(folder) if is_partition(top.name)]
-    names = [top.name for top in tops]
-    if find_log(folder) is not None:
-        is_divided = bool(find_held_out(names)) or (names_clients and may_name_clients(names))
-        return tops if is_divided else found
-    filled = {folder / part.relative_to(folder).parts[0] for part in list_parts(folder)} if names_clients else set()
-    if not filled or not filled <= {*tops} or not may_name_clients(names):
+    if (log := find_log(folder)) is not None:
+        names = [top.name for top in log.list_top_partitions()] if log.root == folder.resolve() else []
+        is_divided = find_held_out(names) or (names_clients and may_name_clients(names))
+        return [folder / name for name in names] if is_divided else found
+    tops = {part.relative_to(folder).parts[0] for part in list_parts(folder)} if names_clients else ()
+    if not may_name_clients(tops) or not all((folder / top).is_dir() for top in tops):
         return found
-    # A partition alone may not show that its files are parts, and then stands for them no longer.
-    divided = (path for top in sorted(filled) for path in list_tables(top))
+    # A partition whose files are not named like parts gives these files.
+    divided = (path for top in sorted(tops) for path in list_tables(folder / top))
     return [*dict.fromkeys([*divided, *(path for path in found if path != folder)])]
 
 

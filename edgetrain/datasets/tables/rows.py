@@ -242,6 +242,8 @@ class TableSource(ClientSource):
                 findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
                 times = self._read_times(encoded, encoded.examples, client, findings)
                 files = repeat_files(findings.files[-1:]) if findings.files else None
+                if files is not None and table.parts:
+                    files = encoded.table.find_parts()
                 where = encoded.table.where
                 rows = ClientRows(client, where, encoded.examples, times, persons=encoded.persons, files=files)
                 yield encoded, rows if files is None else replace(rows, lines=encoded.table.lines)

@@ -56,7 +56,7 @@ def flatten_batch(batch: Any, lengths: Mapping[str, int], known: Collection[str]
         elif _is_list_of(column.type, _is_text) and not any(word.startswith("['") for word in known):
             texts = column.cast(pa.list_(pa.string()))
             if pc.list_flatten(texts).null_count:
-                yield name, pa.array([(cell and join_texts(cell)) or "" for cell in texts.to_pylist()], pa.string())
+                yield name, pa.array([join_texts(cell or ()) for cell in texts.to_pylist()], pa.string())
             else:
                 yield name, pc.binary_join(texts, SEPARATOR)
         else:
@@ -102,7 +102,9 @@ def convert_to_array(column: Any) -> Array:
         values = _read_numbers(column)
         if types.is_floating(kind) or not (np.abs(values) >= MAX_WHOLE).any():
             return values
-    elif (_is_text(kind) and (texts := _pad_texts(column)) is not None) or (types.is_timestamp(kind) and (texts := _format_seconds(column)) is not None):
+    elif (_is_text(kind) and (texts := _pad_texts(column)) is not None) or (
+        types.is_timestamp(kind) and (texts := _format_seconds(column)) is not None
+    ):
         return texts
     elif types.is_boolean(kind) or types.is_date(kind) or (types.is_dictionary(kind) and _is_text(kind.value_type)):
         # Only the different values become Python's objects.
@@ -125,7 +127,7 @@ def _read_numbers(column: Any) -> Array:
 
 
 def _pad_texts(column: Any) -> Array | None:
-    """Return short texts as byte strings, straight from Arrow's memory. Return None if that would change or waste any."""
+    """Return short texts as byte strings, straight from Arrow's memory; None if they do not fit that form."""
     texts = column.cast(pa.large_string()).fill_null("")
     width = max(pc.max(pc.binary_length(texts)).as_py(), 1)
     if width > FREE_WIDTH:

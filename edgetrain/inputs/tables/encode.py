@@ -40,7 +40,7 @@ from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instan
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
-from edgetrain.inputs.tables.nested import flatten_row
+from edgetrain.inputs.tables.nested import flatten_row, join_texts, list_fields
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
@@ -178,12 +178,13 @@ def build_table(
     # [columns, rows], because a `Table` stores its cells by column.
     cells = np.empty((len(names), len(instances)), object)
     wanted = {*names}
+    fields = list_fields(names)
     unused_keys = dict[str, None]()
     for number, given in enumerate(instances):
         row = f"{where}, {unit} {first + number}"
         if not isinstance(given, Mapping):
             raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
-        instance = flatten_row(given, names)
+        instance = flatten_row(given, fields)
         # The object's key for each column. Usually the keys are exactly the names, and need no matching.
         keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
@@ -219,8 +220,10 @@ def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: s
 def _convert_cell(value: Any, row: str, name: str) -> Any:
     """Return a value as a plain Python scalar, or as text if it is an integer beyond int64.
 
-    Refuse lists and objects.
+    A list of texts becomes one text. Refuse other lists and objects.
     """
+    if isinstance(value, list | tuple) and all(isinstance(item, str | None) for item in value):
+        return join_texts(value)
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
     if isinstance(value, np.generic):

@@ -8,6 +8,7 @@ Any other value stays whole, as text, and a new task leaves it out. So does a co
 This module flattens Python's values, and `arrow_cells.py` those of Arrow.
 """
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from numbers import Real
 from typing import Any, Final
@@ -50,21 +51,29 @@ def flatten_column(name: str, cells: Sequence[Any]) -> Iterator[tuple[str, Seque
     yield name, [None if cell is None else str(cell) for cell in cells]
 
 
-def flatten_row(row: Mapping[Any, Any], known: Collection[str]) -> Mapping[Any, Any]:
-    """Return a row with the cells that its nested values give to the `known` columns. Other values stay as they are."""
-    if not any(isinstance(value, NESTED) or value is None for value in row.values()):
+def list_fields(names: Collection[str]) -> dict[str, list[str]]:
+    """Return the columns among these that each record or list would give, by its name in `plain` form."""
+    fields: dict[str, list[str]] = {}
+    for name in names:
+        for dot in re.finditer(r"\.", name):
+            fields.setdefault(plain(name[: dot.start()]), []).append(name)
+    # A column of that very name is no record: pandas calls a second column `x` by the name `x.1`.
+    whole = {*map(plain, names)}
+    return {name: below for name, below in fields.items() if name not in whole}
+
+
+def flatten_row(row: Mapping[Any, Any], fields: Mapping[str, Sequence[str]]) -> Mapping[Any, Any]:
+    """Return a row in which the records and lists that have `fields` (from `list_fields`) are replaced by these."""
+    if not fields:
         return row
     flat = {}
     for key, value in row.items():
-        fields = [name for name in known if plain(name).startswith(f"{plain(str(key))}.")]
-        is_list = isinstance(value, list | tuple | np.ndarray)
-        if fields and (value is None or (is_list and not len(value))):
-            flat |= {name: None for name in fields if name not in row}
-        elif fields and (is_list or isinstance(value, Mapping)):
+        names = fields.get(plain(str(key)))
+        if names and (value is None or (isinstance(value, NESTED) and not len(value))):
+            flat |= {name: None for name in names if name not in row}
+        elif names and isinstance(value, NESTED):
             items = value.items() if isinstance(value, Mapping) else enumerate(value)
             flat |= flatten_row({f"{key}.{field}": item for field, item in items}, fields)
-        elif is_list and all(isinstance(item, str | None) for item in value):
-            flat[key] = join_texts(value)
         else:
             flat[key] = value
     return flat

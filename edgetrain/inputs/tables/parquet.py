@@ -7,7 +7,7 @@ faster for large tables. `known` are the names and categories that the reader ex
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import batched, islice
+from itertools import batched, compress, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,7 +30,7 @@ OPEN_PARTS: Final = 64
 
 @dataclass(frozen=True)
 class ArrowRows:
-    """The rows of the table at `path`, which `read` yields as Arrow's batches. `count` is their number, or 0 if unknown.
+    """The rows of the table at `path`, which `read` yields as Arrow's batches. Their `count` is 0 if it is unknown.
 
     All methods raise `DataFileInvalid` if a file is damaged.
     """
@@ -41,6 +41,8 @@ class ArrowRows:
     count: int = 0
     #: The columns that come from the names of folders.
     partitions: tuple[str, ...] = ()
+    #: The files of a folder, each with its number of rows.
+    parts: Sequence[tuple[Path, int]] = ()
 
     def list_names(self, known: Collection[str] = ()) -> list[str]:
         """Return the names of the columns."""
@@ -127,12 +129,12 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
     import pyarrow.dataset as ds
 
     schema = last = pa.schema([])
-    count = 0
+    counts = []
     # The columns that all files have.
     shared = {*map(plain, partitions)}
     for part in parts:
         file = _open(part)
-        count += file.metadata.num_rows
+        counts.append(file.metadata.num_rows)
         # The columns of a part without rows may have any type.
         if file.metadata.num_rows and not file.schema_arrow.equals(last):
             last = file.schema_arrow
@@ -143,14 +145,14 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
                 raise DataFileInvalid(
                     f"{part} does not fit the parts before it ({error}): expected one table"
                 ) from error
-    if not count:
+    if not any(counts):
         return ArrowRows(folder, _open(parts[0]).schema_arrow, lambda: iter(()))
     # As texts, values such as 007 keep their spelling.
     added = pa.schema((name, pa.string()) for name in partitions if plain(name) not in shared)
     schema = pa.schema([*added, *(field for field in schema if field.name not in added.names)])
 
     def read() -> Iterator[Any]:
-        for group in batched(parts, OPEN_PARTS, strict=False):
+        for group in batched(compress(parts, counts), OPEN_PARTS, strict=False):
             dataset = ds.dataset(
                 [str(part.absolute()) for part in group],
                 schema,
@@ -161,7 +163,7 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
             for part in dataset.get_fragments():
                 yield from part.to_batches(schema, batch_size=_count_block_rows(len(schema)), use_threads=False)
 
-    return ArrowRows(folder, schema, read, count, tuple(added.names))
+    return ArrowRows(folder, schema, read, sum(counts), tuple(added.names), [*zip(parts, counts, strict=True)])
 
 
 def _loosen(schema: Any) -> Any:

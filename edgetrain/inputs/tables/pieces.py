@@ -24,10 +24,9 @@ def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
 
     Unlike that, it does not remove rows that are totals of other rows. A folder of text is one piece.
     """
-    if (found := find_stored_layout(path, reading)) is None:
+    if (layout := find_stored_layout(path, reading)) is None:
         yield read_stored_table(path, reading)
         return
-    layout = found[0]
     # It collects the lines that are not rows. They become notes of the current piece, and are then forgotten.
     skipped = Skipped()
     for piece in read_rows(reading, layout, skipped):

@@ -17,6 +17,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import groupby
+from pathlib import Path
 from typing import Any, Final, Self
 
 import numpy as np
@@ -87,6 +88,8 @@ class Table:
     categorical: Collection[int] = ()
     #: The names of the columns that come from the names of folders.
     partitions: tuple[str, ...] = ()
+    #: If it is read from a folder: the files, each with the number of its rows, through which `lines` count from 1.
+    parts: Sequence[tuple[Path, int]] = ()
     notes: list[tuple[str, str]] = field(default_factory=list)
     #: A remark about a guessed encoding, for the end of error messages.
     doubt: str = ""
@@ -127,6 +130,11 @@ class Table:
                 part = replace(part, columns=loaded)
                 yield from (part.rows(np.searchsorted(rows, group)) for group in groups[begin:end])
             begin = end
+
+    def find_parts(self) -> Array:
+        """Return the file of each row of a table that has `parts`."""
+        files, counts = zip(*self.parts, strict=True)
+        return np.array(files, object)[np.searchsorted(np.cumsum(counts), self.lines)]
 
     def name_column(self, place: int) -> str:
         """Return a column's name for a message in which the word "column" precedes it."""

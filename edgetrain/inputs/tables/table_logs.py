@@ -8,8 +8,8 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from importlib.util import find_spec
-from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
@@ -67,13 +67,10 @@ class TableLog:
         is_a_part = DataFileInvalid(
             f"{path} is a part of {self.format.name}, and may have deleted rows: expected the whole table, {self.root}"
         )
-        if not path.is_dir() or not all(map(is_partition, folders)):
+        # Hudi's folder `time=2024-03-01` may have rows whose column `time` has other values.
+        if not path.is_dir() or not all(map(is_partition, folders)) or (folders and self.format is HUDI):
             raise is_a_part
-        if missing := [name for name in (self.format.package, "pyarrow") if find_spec(name) is None]:
-            raise ExtraMissing(
-                f"{self.root} is {self.format.name}, whose log says which rows count. Reading it needs "
-                f"{listed(missing)}: run `pip install {' '.join(missing)}`, or export the table as CSV or Parquet"
-            )
+        self._require_packages()
         import pyarrow as pa
         import pyarrow.compute as pc
 
@@ -100,6 +97,26 @@ class TableLog:
 
         return ArrowRows(path, pa.schema(map(schema.field, names)), read)
 
+    def list_top_partitions(self) -> list[Path]:
+        """Return the folders at the top that have the current rows, if all are partitions. Raises as `open_rows`."""
+        if self.format is not DELTA:
+            return []
+        self._require_packages()
+        from deltalake import DeltaTable
+
+        with self._refusing():
+            files = [*map(Path, DeltaTable(self.root).file_uris())]
+        tops = {file.relative_to(self.root).parts[0] if file.is_relative_to(self.root) else "" for file in files}
+        folders = [self.root / top for top in sorted(tops)]
+        return folders if all(map(is_partition, tops)) and all(map(Path.is_dir, folders)) else []
+
+    def _require_packages(self) -> None:
+        if missing := [name for name in (self.format.package, "pyarrow") if find_spec(name) is None]:
+            raise ExtraMissing(
+                f"{self.root} is {self.format.name}, whose log says which rows count. Reading it needs "
+                f"{listed(missing)}: run `pip install {' '.join(missing)}`, or export the table as CSV or Parquet"
+            )
+
     @contextmanager
     def _refusing(self) -> Iterator[None]:
         try:
@@ -114,7 +131,7 @@ class TableLog:
 
 def find_log_in(folder: Path) -> TableLog | None:
     """Return the log of a table whose own folder this is."""
-    for one in FORMATS:
+    for one in (DELTA, HUDI, ICEBERG):
         if (folder / one.folder).is_dir() and any((folder / one.folder).glob(one.files)):
             return TableLog(one, folder.resolve())
     return None
@@ -178,19 +195,12 @@ def _scan_hudi(root: Path, _values: Mapping[str, str]) -> Callable[[], Any]:
     from hudi import HudiTable
 
     table = HudiTable(str(root))
-
-    def scan() -> Any:
-        batches = iter(table.read_stream())
-        if (first := next(batches, None)) is None:
-            return pa.RecordBatchReader.from_batches(table.get_schema(), [])
-        return pa.RecordBatchReader.from_batches(first.schema, chain([first], batches))
-
-    return scan
+    rows = pa.Table.from_batches(batches) if (batches := table.read()) else table.get_schema().empty_table()
+    # The library gives another order each time. Hudi's own first columns are the time and the number of a row's commit.
+    rows = rows.sort_by([(field.name, "ascending") for field in rows.schema if not pa.types.is_nested(field.type)])
+    return partial(pa.Table.to_reader, rows)
 
 
 ICEBERG: Final = LogFormat("an Iceberg table", "pyiceberg", "metadata", "*.metadata.json", _scan_iceberg)
-FORMATS: Final = (
-    LogFormat("a Delta table", "deltalake", "_delta_log", "*", _scan_delta),
-    LogFormat("a Hudi table", "hudi", ".hoodie", "hoodie.properties", _scan_hudi),
-    ICEBERG,
-)
+DELTA: Final = LogFormat("a Delta table", "deltalake", "_delta_log", "*", _scan_delta)
+HUDI: Final = LogFormat("a Hudi table", "hudi", ".hoodie", "hoodie.properties", _scan_hudi)

@@ -84,7 +84,7 @@ def list_parts(folder: Path) -> list[Path]:
 
 
 def is_table(path: Path) -> bool:
-    """Return whether a result of `gather_tables` is a table: by its name, as a folder, or as Parquet without an ending."""
+    """Return whether a result of `gather_tables` is a table: a folder, or a file with the name or bytes of one."""
     return path.is_dir() or _is_table_file(path)
 
 

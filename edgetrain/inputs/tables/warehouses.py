@@ -16,10 +16,19 @@ import numpy as np
 from edgetrain.common.spool import Spool
 from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.headers import read_top_rows, read_typed_header
-from edgetrain.inputs.tables.parquet import ArrowRows, open_parquet, open_parquet_parts
+from edgetrain.inputs.tables.parquet import ArrowRows, open_parquet_parts
 from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.partitions import add_columns, read_partitions, select_asked
-from edgetrain.inputs.tables.reading import Layout, Reading, Skipped, build_table, find_layout, join_pieces, read_table
+from edgetrain.inputs.tables.reading import (
+    Layout,
+    Reading,
+    Skipped,
+    build_table,
+    find_layout,
+    join_pieces,
+    read_rows,
+    read_table,
+)
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.sheets import Sheet, is_parquet
 from edgetrain.inputs.tables.stacking import stack_tables
@@ -54,30 +63,32 @@ def complete_table(table: Table, path: Path, reading: Reading) -> Table:
     return apply_renames(add_columns(table, values), reading.rename_columns, reading.rename_values)
 
 
-def find_stored_layout(path: Path, reading: Reading) -> tuple[Layout, tuple[str, ...]] | None:
-    """Return where a file or a folder has its table, and the columns of its partitions. A folder of text gives None."""
+def find_stored_layout(path: Path, reading: Reading) -> Layout | None:
+    """Return where a file or a folder has its table. Each part in a folder of text has its own, so that gives None."""
     if not path.is_dir():
         _refuse_logged_file(path)
-        return find_layout(path, reading), ()
-    if (rows := recall(path, "its rows", lambda _: _open_folder(path))) is None:
-        return None
+        return find_layout(path, reading)
+    rows = _open_folder(path)
+    return None if rows is None else _make_layout(rows, reading)
+
+
+def _make_layout(rows: ArrowRows, reading: Reading) -> Layout:
     names = (*reading.names, *reading.rename_columns)
     known = frozenset((*names, *reading.words))
-    sheet = Sheet(path.name, partial(rows.read_rows, known), pieces=partial(rows.read_pieces, known))
-    header = read_typed_header(str(path), sheet, names, has_names=reading.header is not False)
-    return Layout(sheet, header, header.line, units=(), notes=(), is_typed=True), rows.partitions
+    sheet = Sheet(rows.path.name, partial(rows.read_rows, known), pieces=partial(rows.read_pieces, known))
+    header = read_typed_header(str(rows.path), sheet, names, has_names=reading.header is not False)
+    return Layout(sheet, header, header.line, units=(), notes=(), is_typed=True)
 
 
 def read_head(path: Path, reading: Reading) -> Table:
     """Return the first rows of a file or a folder, without the user's renames. Raises as `read_stored_table` does."""
-    if (found := find_stored_layout(path, reading)) is None:
+    if (layout := find_stored_layout(path, reading)) is None:
         heads: list[Table] = []
         for part in list_parts(path):
             if sum(map(len, heads)) < HEAD_ROWS:
                 heads.append(_add_partitions(read_head(part, reading), path, part))
         head = _stack_parts(path, heads)
     else:
-        layout = found[0]
         # Rows of another width would be refused, and the head only has to show the columns.
         rows = [row for row in read_top_rows(layout.sheet) if len(row[1]) == len(layout.header.names)]
         head = build_table(path, reading, layout, rows)
@@ -89,12 +100,9 @@ def survey_parts(folder: Path) -> tuple[list[Path], tuple[str, ...]]:
 
     A table with a log or without rows is its own only part.
     """
-    if find_log(folder) is not None:
-        return [folder], ()
-    parts = list_parts(folder)
     if (rows := _open_folder(folder)) is None:
-        return parts or [folder], ()
-    return [part for part in parts if open_parquet(part).count] or [folder], tuple(rows.list_names())
+        return list_parts(folder) or [folder], ()
+    return [part for part, count in rows.parts if count] or [folder], tuple(rows.list_names())
 
 
 def _postpone_renames(reading: Reading) -> Reading:
@@ -115,8 +123,14 @@ def _refuse_logged_file(path: Path) -> None:
 
 def _open_folder(folder: Path) -> ArrowRows | None:
     """Return the rows of a table with a log or of Parquet parts, and None if there are other parts or none."""
-    if (log := find_log(folder)) is not None:
-        return log.open_rows(folder)
+    return recall(
+        folder,
+        "its rows",
+        lambda _: _open_parts(folder) if (log := find_log(folder)) is None else log.open_rows(folder),
+    )
+
+
+def _open_parts(folder: Path) -> ArrowRows | None:
     parts = list_parts(folder)
     if not parts or not all(map(is_parquet, parts)):
         return None
@@ -127,13 +141,15 @@ def _open_folder(folder: Path) -> ArrowRows | None:
 
 
 def _read_folder(folder: Path, reading: Reading) -> Table:
-    if (found := find_stored_layout(folder, reading)) is None:
-        return _stack_parts(folder, [*_read_text_parts(folder, reading)])
-    layout, partitions = found
+    if (rows := _open_folder(folder)) is None:
+        tables = [*_read_text_parts(folder, reading)]
+        return replace(_stack_parts(folder, tables), parts=[(Path(table.where), len(table)) for table in tables])
+    layout = _make_layout(rows, reading)
 
     def parse(spool: Spool) -> Table:
-        pieces = layout.sheet.pieces(layout.begin) if layout.sheet.pieces else ()
-        return replace(join_pieces(folder, reading, layout, pieces, Skipped(), spool), partitions=partitions)
+        pieces = read_rows(reading, layout, Skipped())
+        table = join_pieces(folder, reading, layout, pieces, Skipped(), spool)
+        return replace(table, partitions=rows.partitions, parts=rows.parts)
 
     table = recall(folder, layout.header, parse)
     return without_totals(reading.apply(replace(table, notes=[*table.notes])), reading.totals or "keep")

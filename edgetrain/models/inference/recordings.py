@@ -46,6 +46,7 @@ from edgetrain.inputs.encoders import (
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_option
 from edgetrain.inputs.tables.encode import TEXT, build_table, select_tables
+from edgetrain.inputs.tables.nested import flatten_row, list_fields
 from edgetrain.inputs.tables.table import Table
 
 #: A key of JSON rows becomes a column if the task has that column, or if at least this share of the rows has the key.
@@ -121,10 +122,12 @@ class RecordingEncoder(InputEncoder):
                     for row, one in named.items()
                 ]
             )
-        counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
         # The keys of an example row are the task's columns. `gaps` has a None for each column, which a row's own values
         # replace.
         known = find_served_settings(self.interface).make_example() or {}
+        fields = list_fields(known)
+        instances = [flatten_row(one, fields) if isinstance(one, Mapping) else one for one in instances]
+        counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
         gaps = {
             str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances) or key in known
         }
