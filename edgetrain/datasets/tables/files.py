@@ -152,6 +152,7 @@ class Tables:
             yield client, self.read_frame(client, frame, reading)
         if (folder := self._folder) is None:
             return
+        folder.check_clients([*filter(None, [self.options.label_column])])
         reading = replace(reading, names=(*reading.names, *folder.partitions))
         has_others = any(path.suffix.lower() != ".txt" for path in folder.files.values())
         for key, path in folder.files.items():

@@ -81,8 +81,6 @@ class TableLog:
         # Iceberg may divide by something that is only derived from a column, such as `time_day`.
         if not values.keys() <= {*schema.names}:
             raise is_a_part
-        # Hudi adds columns for its own bookkeeping.
-        names = [name for name in schema.names if not name.startswith("_hoodie_")]
 
         def read() -> Iterator[Any]:
             with self._refusing():
@@ -93,9 +91,9 @@ class TableLog:
                         rows = rows.filter(
                             pc.equal(cells, pa.scalar(value).cast(cells.type)) if value else cells.is_null()
                         )
-                    yield rows.select(names)
+                    yield rows
 
-        return ArrowRows(path, pa.schema(map(schema.field, names)), read)
+        return ArrowRows(path, schema, read)
 
     def list_top_partitions(self) -> list[Path]:
         """Return the folders at the top that have the current rows, if all are partitions. Raises as `open_rows`."""
@@ -150,11 +148,16 @@ def _scan_delta(root: Path, values: Mapping[str, str]) -> Callable[[], Any]:
     table = DeltaTable(root)
     # The predicate only spares the files of other partitions, so it can leave out what would need escapes.
     terms = [f"\"{name}\" = '{value}'" for name, value in values.items() if not {*name, *value} & {*"\"'\\"}]
-    # In one thread, the rows have the same order each time.
+    # In one thread, the rows have the same order each time, unless the table has deletion vectors.
     settings = {"datafusion.execution.target_partitions": 1}
-    return lambda: pa.RecordBatchReader.from_stream(
-        table.scan(predicate=" AND ".join(terms) or None, session_config=settings)
-    )
+    # The scan has views of texts, which pyarrow cannot filter.
+    schema = pa.schema(table.schema().to_arrow())
+
+    def scan() -> Any:
+        rows = table.scan(predicate=" AND ".join(terms) or None, session_config=settings)
+        return pa.RecordBatchReader.from_stream(rows).cast(schema)
+
+    return _sort_rows(scan().read_all()) if "deletionVectors" in (table.protocol().reader_features or ()) else scan
 
 
 def _scan_iceberg(root: Path, _values: Mapping[str, str]) -> Callable[[], Any]:
@@ -195,10 +198,18 @@ def _scan_hudi(root: Path, _values: Mapping[str, str]) -> Callable[[], Any]:
     from hudi import HudiTable
 
     table = HudiTable(str(root))
-    rows = pa.Table.from_batches(batches) if (batches := table.read()) else table.get_schema().empty_table()
-    # The library gives another order each time. Hudi's own first columns are the time and the number of a row's commit.
-    rows = rows.sort_by([(field.name, "ascending") for field in rows.schema if not pa.types.is_nested(field.type)])
-    return partial(pa.Table.to_reader, rows)
+    batches = table.read()
+    rows = pa.Table.from_batches(batches) if batches else table.get_schema().empty_table()
+    # Hudi adds columns for its own bookkeeping.
+    return _sort_rows(rows.select([name for name in rows.column_names if not name.startswith("_hoodie_")]))
+
+
+def _sort_rows(rows: Any) -> Callable[[], Any]:
+    """Return a scan of rows that their library gives in another order each time, sorted by all their columns."""
+    import pyarrow as pa
+
+    keys = [(field.name, "ascending") for field in rows.schema if not pa.types.is_nested(field.type)]
+    return partial(pa.Table.to_reader, rows.sort_by(keys) if keys else rows)
 
 
 ICEBERG: Final = LogFormat("an Iceberg table", "pyiceberg", "metadata", "*.metadata.json", _scan_iceberg)

@@ -14,6 +14,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.spool import Spool
+from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.headers import read_top_rows, read_typed_header
 from edgetrain.inputs.tables.parquet import ArrowRows, open_parquet_parts
@@ -59,7 +60,9 @@ def read_stored_table(path: Path, reading: Reading) -> Table:
 
 def complete_table(table: Table, path: Path, reading: Reading) -> Table:
     """Return rows from this path with the columns that they get from outside, and with the user's renames."""
-    values = dict.fromkeys(reading.filled, "") | select_asked(path if path.is_dir() else path.parent, reading)
+    asked = {*map(plain, reading.names)}
+    values = {name: "" for name in reading.filled if plain(name) in asked}
+    values |= select_asked(path if path.is_dir() else path.parent, reading)
     return apply_renames(add_columns(table, values), reading.rename_columns, reading.rename_values)
 
 
