@@ -48,7 +48,6 @@ def folders_in(folder: Path) -> list[Path]:
 
 def files_below(
     folder: Path,
-    above: frozenset[Path] = frozenset(),
     *,
     excluded: Collection[Path] = (),
     faults: list[DataFileInvalid] | None = None,
@@ -56,24 +55,25 @@ def files_below(
     """Yield the visible files in a folder, then those in its subfolders, each sorted by name.
 
     Args:
-        folder: where to begin.
-        above: for the recursion, the real paths of the folders that led here. Links are followed, but not back to one
-            of these, which would never end.
+        folder: where to begin. Links are followed, but not back to a folder that led to them, which would never end.
         excluded: the real paths of subfolders that are skipped.
         faults: if it is given, it collects the errors, and the other folders are still listed.
 
     Raises:
         DataFileInvalid: a folder cannot be listed, and there is no list of `faults`.
     """
-    real = folder.resolve()
-    # `above` is empty only for the first folder, which is listed even if it is excluded.
-    if any(outer.is_relative_to(real) for outer in above) or (above and real in excluded):
-        return
+    return _walk(folder, folder.resolve(), (), excluded, faults)
+
+
+def _walk(
+    folder: Path, real: Path, above: tuple[Path, ...], excluded: Collection[Path], faults: list[DataFileInvalid] | None
+) -> Iterator[Path]:
+    """Do the work of `files_below`. `real` is the folder's real path, and `above` are those that led here."""
     try:
         with os.scandir(folder) as entries:
             shown = [entry for entry in entries if not entry.name.startswith(HIDDEN) and entry.name not in METADATA]
         files = sorted(entry.name for entry in shown if entry.is_file())
-        folders = sorted(entry.name for entry in shown if entry.is_dir())
+        folders = sorted((entry.name, entry.is_symlink()) for entry in shown if entry.is_dir())
     except OSError as error:
         fault = DataFileInvalid(f"{folder} cannot be read: {error.strerror or error}")
         if faults is None:
@@ -82,5 +82,8 @@ def files_below(
             faults.append(fault)
         return
     yield from (folder / name for name in files)
-    for name in folders:
-        yield from files_below(folder / name, above | {real}, excluded=excluded, faults=faults)
+    above = (*above, real)
+    for name, is_link in folders:
+        inner = (real / name).resolve() if is_link else real / name
+        if inner not in excluded and not (is_link and any(outer.is_relative_to(inner) for outer in above)):
+            yield from _walk(folder / name, inner, above, excluded, faults)

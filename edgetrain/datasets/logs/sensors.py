@@ -145,7 +145,7 @@ def _has_measurements(head: Table | None) -> bool:
 
 def _refuse_simultaneous_files(folder: LogFolder) -> None:
     """Refuse the files of the first subfolder if they share no channel, or if their first rows overlap in time."""
-    parent = next((PurePosixPath(name).parent for name in folder.files if "/" in name), None)
+    parent = next((PurePosixPath(name).parent for name in folder.files if "/" in name.rstrip("/")), None)
     heads = {
         PurePosixPath(name).stem: head
         for name in folder.files

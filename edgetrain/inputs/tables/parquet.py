@@ -160,8 +160,14 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
                 partitioning=ds.partitioning(added, flavor="hive"),
                 partition_base_dir=str(folder.absolute()),
             )
-            for part in dataset.get_fragments():
-                yield from part.to_batches(schema, batch_size=_count_block_rows(len(schema)), use_threads=False)
+            # Nothing is read in advance, as in `_open`.
+            yield from dataset.to_batches(
+                batch_size=_count_block_rows(len(schema)),
+                batch_readahead=0,
+                fragment_readahead=0,
+                fragment_scan_options=ds.ParquetFragmentScanOptions(pre_buffer=False, use_buffered_stream=True),
+                use_threads=False,
+            )
 
     return ArrowRows(folder, schema, read, sum(counts), tuple(added.names), [*zip(parts, counts, strict=True)])
 

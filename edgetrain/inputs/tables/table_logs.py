@@ -150,12 +150,11 @@ def _scan_delta(root: Path, values: Mapping[str, str]) -> Callable[[], Any]:
     terms = [f"\"{name}\" = '{value}'" for name, value in values.items() if not {*name, *value} & {*"\"'\\"}]
     # In one thread, the rows have the same order each time, unless the table has deletion vectors.
     settings = {"datafusion.execution.target_partitions": 1}
-    # The scan has views of texts, which pyarrow cannot filter.
-    schema = pa.schema(table.schema().to_arrow())
 
     def scan() -> Any:
-        rows = table.scan(predicate=" AND ".join(terms) or None, session_config=settings)
-        return pa.RecordBatchReader.from_stream(rows).cast(schema)
+        rows = pa.RecordBatchReader.from_stream(table.scan(predicate=" AND ".join(terms) or None, session_config=settings))
+        # The scan has views of texts, which pyarrow can neither filter nor sort.
+        return rows.cast(pa.schema(table.schema().to_arrow())) if "_view" in str(rows.schema) else rows
 
     return _sort_rows(scan().read_all()) if "deletionVectors" in (table.protocol().reader_features or ()) else scan
 
