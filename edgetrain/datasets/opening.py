@@ -38,7 +38,7 @@ from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
 from edgetrain.inputs.tables.spec import ENDINGS, TABLES
-from edgetrain.inputs.tables.warehouse_files import is_table
+from edgetrain.inputs.tables.warehouse_files import is_table_file
 from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
@@ -149,7 +149,7 @@ class Folder:
         table_endings = endings.intersection(ENDINGS)
         # A warehouse's files may have no ending.
         if not table_endings - {".txt"} and any(
-            path.suffix.lower() != ".txt" and is_table(path) for path in self.files
+            path.suffix.lower() != ".txt" and is_table_file(path) for path in self.files
         ):
             table_endings.add("")
         declared = None if task is None else find_declared_kind(task)

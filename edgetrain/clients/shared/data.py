@@ -35,7 +35,7 @@ from edgetrain.inputs.base import FileFormat
 from edgetrain.inputs.registry import list_owner_formats, list_readers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import is_parquet
-from edgetrain.inputs.tables.warehouse_files import is_table
+from edgetrain.inputs.tables.warehouse_files import is_table_file
 from edgetrain.models.runtime.own_data import OwnData, Reader
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
@@ -260,7 +260,7 @@ def _check_settings(chosen: FileFormat, options: SiteData) -> None:
 def _check_parquet(folder: Folder) -> None:
     """Refuse Parquet files if pyarrow is missing. A site's Lambda function lacks that package because of its size."""
     for path in () if find_spec("pyarrow") else folder.files:
-        if is_table(path) and is_parquet(path):
+        if is_table_file(path) and is_parquet(path):
             raise DataFileInvalid(
                 f"{path} is a Parquet file, which needs pyarrow: on a server or a device run `pip install pyarrow`; "
                 'in an AWS account set instance_type and requirements = ["pyarrow"] in the policy; '

@@ -10,6 +10,7 @@ In the results, a folder that is one table stands in the place of its files.
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -84,15 +85,19 @@ def list_parts(folder: Path) -> list[Path]:
 
 
 def is_table(path: Path) -> bool:
-    """Return whether a result of `gather_tables` is a table: a folder, or a file with the name or bytes of one."""
-    return path.is_dir() or _is_table_file(path)
+    """Return whether a result of `gather_tables` is a table: a folder, or such a file."""
+    return path.is_dir() or is_table_file(path)
 
 
-def _is_table_file(path: Path) -> bool:
+def is_table_file(path: Path) -> bool:
+    """Return whether a file is named like a table or a part, or is Parquet without an ending."""
     ending = path.suffix.lower()
     if ending in ENDINGS or (ending in PART_ENDINGS and PART.fullmatch(path.name)):
         return True
-    return not ending and is_parquet(path)
+    try:
+        return not ending and is_parquet(path)
+    except FileNotFoundError, PermissionError:  # callers name it among the skipped files
+        return False
 
 
 def _list_names(folder: Path, files: Iterable[Path]) -> list[Names]:
@@ -101,8 +106,12 @@ def _list_names(folder: Path, files: Iterable[Path]) -> list[Names]:
 
 def _list_filled(folder: Path, parts: Iterable[Names]) -> list[Path]:
     """Return the parts that have bytes, in the order in which pyarrow reads them."""
-    paths = (folder.joinpath(*names) for names in sorted(parts, key="/".join))
-    return [path for path in paths if path.stat().st_size]
+    filled = []
+    for names in sorted(parts, key="/".join):
+        with suppress(FileNotFoundError):  # it was deleted meanwhile
+            if (path := folder.joinpath(*names)).stat().st_size:
+                filled.append(path)
+    return filled
 
 
 def _sort_files(folder: Path, below: Sequence[Names]) -> tuple[list[Names], list[Names]]:
@@ -112,7 +121,7 @@ def _sort_files(folder: Path, below: Sequence[Names]) -> tuple[list[Names], list
     others = []
     for names in shown:
         path = folder.joinpath(*names)
-        if not _is_table_file(path) or path.stem.lower() == "readme":
+        if not is_table_file(path) or path.stem.lower() == "readme":
             others.append(names)
         elif all(map(is_partition, names[:-1])):
             tables.append(names)
