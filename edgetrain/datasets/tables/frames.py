@@ -41,11 +41,11 @@ def is_named(value: object) -> bool:
 
 
 def is_single_row(value: object) -> bool:
-    """Return whether the value is a dict of cells, and not one of columns. Next to a cell, a dict is a record."""
+    """Return whether the value is a dict of cells, and not one of columns. Only a cell can be a dict itself."""
     if not isinstance(value, Mapping):
         return False
     many = [one for one in value.values() if np.iterable(one) and not isinstance(one, str)]
-    return not many or (len(many) < len(value) and any(isinstance(one, Mapping) for one in many))
+    return not many or any(isinstance(one, Mapping) for one in many)
 
 
 def list_column_names(named: Any) -> list[str]:

@@ -9,8 +9,12 @@ from dataclasses import replace
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.spool import Spool
 from edgetrain.common.text.names import plain
+from edgetrain.inputs.tables.blocks import Block, encode_cells
 from edgetrain.inputs.tables.packed import Cells, PackedColumn, Piece
+from edgetrain.inputs.tables.packing import pack_columns
 from edgetrain.inputs.tables.table import Table
 
 
@@ -54,22 +58,26 @@ def stack_tables(tables: Sequence[Table]) -> Table:
 
 
 def _stack_column(tables: Sequence[Table], name: str) -> Cells:
-    """Return one column's cells from all tables that have rows. The result is packed if all its parts are."""
+    """Return one column's cells from all tables that have rows. The result is packed if one of its parts is."""
     parts: list[Cells] = []
     for table in filter(len, tables):
         place = table.find(name)
         parts.append(repeat_text("", len(table)) if place is None else table.columns[place])
-    packed = [part for part in parts if isinstance(part, PackedColumn)]
-    if parts and len(packed) == len(parts):
-        return PackedColumn.join(packed)
+    if any(isinstance(part, PackedColumn) for part in parts):
+        return PackedColumn.join([part if isinstance(part, PackedColumn) else _pack(part) for part in parts])
     # "T" is NumPy's type for strings of any length. Cells of mixed types have to stay Python objects.
     are_texts = all(part.dtype.kind == "T" for part in parts)
     return np.array([cell for part in parts for cell in part.tolist()], "T" if are_texts else object)
 
 
+def _pack(cells: Array) -> PackedColumn:
+    stored = encode_cells(cells.tolist()) if cells.dtype.kind == "T" else cells
+    return pack_columns([Block(np.arange(len(cells)), [stored])], 1, Spool())[1][0]
+
+
 def repeat_text(text: str, rows: int) -> PackedColumn:
     """Return a column with this text in each row. Packed cells are UTF-8, so a lone surrogate becomes `?`."""
-    cells = np.full(rows, text.encode(errors="replace"))
+    cells = np.broadcast_to(np.array(text.encode(errors="replace")), rows)
     if text:
         return PackedColumn([Piece(cells)])
     # An empty column is declared as numbers without a decimal mark ("unmarked"), whose parsed values are all gaps. If

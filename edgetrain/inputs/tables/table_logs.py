@@ -152,7 +152,9 @@ def _scan_delta(root: Path, values: Mapping[str, str]) -> Callable[[], Any]:
     settings = {"datafusion.execution.target_partitions": 1}
 
     def scan() -> Any:
-        rows = pa.RecordBatchReader.from_stream(table.scan(predicate=" AND ".join(terms) or None, session_config=settings))
+        rows = pa.RecordBatchReader.from_stream(
+            table.scan(predicate=" AND ".join(terms) or None, session_config=settings)
+        )
         # The scan has views of texts, which pyarrow can neither filter nor sort.
         return rows.cast(pa.schema(table.schema().to_arrow())) if "_view" in str(rows.schema) else rows
 

@@ -18,7 +18,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.headers import read_top_rows, read_typed_header
 from edgetrain.inputs.tables.parquet import ArrowRows, open_parquet_parts
-from edgetrain.inputs.tables.parsed_files import recall
+from edgetrain.inputs.tables.parsed_files import keep_parsed_files, recall
 from edgetrain.inputs.tables.partitions import add_columns, read_partitions, select_asked
 from edgetrain.inputs.tables.reading import (
     Layout,
@@ -145,7 +145,9 @@ def _open_parts(folder: Path) -> ArrowRows | None:
 
 def _read_folder(folder: Path, reading: Reading) -> Table:
     if (rows := _open_folder(folder)) is None:
-        tables = [*_read_text_parts(folder, reading)]
+        # In this block the parts share one spool, and so one allowance of memory.
+        with keep_parsed_files():
+            tables = [*_read_text_parts(folder, reading)]
         return replace(_stack_parts(folder, tables), parts=[(Path(table.where), len(table)) for table in tables])
     layout = _make_layout(rows, reading)
 

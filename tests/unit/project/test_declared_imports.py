@@ -26,7 +26,9 @@ EXTRAS = {
     "edgetrain.federated": {"privacy"},
     "edgetrain.deployment.handlers": {"local"},
     "edgetrain.common.model_writer": {"tasks"},
+    "edgetrain.inputs.tables.arrow_cells": {"tasks"},
     "edgetrain.inputs.tables.parquet": {"tasks"},
+    "edgetrain.inputs.tables.table_logs": {"tasks"},
     "edgetrain.common.text": {"tasks"},
     "edgetrain.tasks": {"tasks"},
     "lambdas": {"local"},
@@ -36,6 +38,8 @@ EXTRAS = {
 }
 #: These are installed with boto3 and TensorFlow, in the same release.
 BROUGHT = {"botocore", "keras"}
+#: A table with a log is refused with the name of its library, which the user then installs.
+ON_REQUEST = {("edgetrain.inputs.tables.table_logs", name) for name in ("deltalake", "hudi", "pyiceberg")}
 #: The core installation.
 CORE = set((ROOT / "requirements" / "device.in").read_text().split())
 
@@ -65,7 +69,7 @@ def undeclared(graph: grimp.ImportGraph) -> set[tuple[str, str]]:
     }
     return {
         (owner, top)
-        for owner, top in found
+        for owner, top in found - ON_REQUEST
         if not declared(owner) & {canonicalize_name(name) for name in distributions.get(top, [])}
     }
 

@@ -32,7 +32,9 @@ def test_each_answer_names_its_part(model, tmp_path, name):
     files = [tmp_path / f"in/Line={line}/{name}" for line in "AB"]
     for file, (_, rows) in zip(files, ROWS.groupby("Line"), strict=True):
         file.parent.mkdir(parents=True)
-        (pd.DataFrame.to_csv if name.endswith("csv") else pd.DataFrame.to_parquet)(rows[["Heat", "Age"]], file, index=False)
+        (pd.DataFrame.to_csv if name.endswith("csv") else pd.DataFrame.to_parquet)(
+            rows[["Heat", "Age"]], file, index=False
+        )
     (tmp_path / "in/_SUCCESS").touch()
     expected = edgetrain.predict(model, ROWS).values
     answers = edgetrain.predict(model, tmp_path / "in")
@@ -64,7 +66,10 @@ def test_nested_rows_have_the_same_columns_by_every_entrance(monkeypatch, tmp_pa
     columns = Columns(Number("contract.fee", 9.0), Number("usage.0"), Number("usage.1"), Category("tags", ["a;b"]))
     spec = spec_for((4,), ("fee", "first", "second", "tags"), "regression", table_columns=columns.to_json())
     model = write_version(tmp_path / "model", spec, np.eye(4))
-    rows = [{"contract": {"fee": 1.5}, "usage": [2, 3], "tags": ["a", "b"]}, {"contract": None, "usage": [4, 5], "tags": ["c"]}]
+    rows = [
+        {"contract": {"fee": 1.5}, "usage": [2, 3], "tags": ["a", "b"]},
+        {"contract": None, "usage": [4, 5], "tags": ["c"]},
+    ]
     pd.DataFrame(rows).to_parquet(file := tmp_path / "rows.parquet")
     expected = [[1.5, 2, 3, 1], [9, 4, 5, 0]]
     for data in (rows, pd.DataFrame(rows), file, pd.read_parquet(file)):

@@ -6,6 +6,7 @@ import shutil
 import numpy as np
 import pandas as pd
 import pytest
+from deltalake import write_deltalake
 from PIL import Image
 from pydantic import ValidationError
 from safetensors.numpy import load
@@ -305,6 +306,21 @@ def test_parquet_gives_the_examples_of_csv_where_pyarrow_is_installed(tmp_path, 
     monkeypatch.setattr("edgetrain.clients.shared.data.find_spec", lambda _: None)
     with pytest.raises(DataFileInvalid, match=r"a\.parquet is a Parquet file, which needs pyarrow: .* requirements"):
         read_examples(packed, spec_of(ROWS), "north", SiteData())
+
+
+def test_a_warehouse_gives_the_examples_of_one_file_or_names_its_package(tmp_path, monkeypatch):
+    text = box_sets.write_files(tmp_path / "text", {"a.csv": named(30)})
+    rows = pd.read_csv(text / "a.csv")
+    rows.to_parquet(tmp_path / "parts", partition_cols=[rows.columns[-1]])
+    write_deltalake(tmp_path / "delta", rows)
+    wanted = read_examples(text, spec_of(ROWS), "north", SiteData(test_share=0))
+    for name in ("parts", "delta"):
+        read = read_examples(tmp_path / name, spec_of(ROWS), "north", SiteData(test_share=0))
+        pairs = [sorted(zip(one.x.tolist(), *map(list, one.y.values()), strict=True)) for one in (read, wanted)]
+        assert pairs[0] == pairs[1]
+    monkeypatch.setattr("edgetrain.inputs.tables.table_logs.find_spec", lambda name: name == "pyarrow" or None)
+    with pytest.raises(DataFileInvalid, match=r"is a Delta table.*pip install deltalake"):
+        read_examples(tmp_path / "delta", spec_of(ROWS), "north", SiteData())
 
 
 def test_images_need_classes_and_a_detector_needs_boxes(tmp_path):

@@ -95,4 +95,9 @@ def test_a_task_without_columns_takes_those_in_the_files_and_an_owner_knows_each
     parts = [*open_folder(tmp_path, FolderOptions(owner="me")).source(Fees())]
     fees = np.concatenate([part.x[:] for part in parts])[:, 0].tolist()
     folders = [file.parent.name for part in parts for file in part.files]
-    assert dict(zip(fees, folders, strict=True)) == {1.5: "year=2023", 2.5: "year=2024", 3.5: "year=2023", 4.5: "year=2024"}
+    assert dict(zip(fees, folders, strict=True)) == {
+        1.5: "year=2023",
+        2.5: "year=2024",
+        3.5: "year=2023",
+        4.5: "year=2024",
+    }
