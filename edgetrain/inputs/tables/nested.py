@@ -66,7 +66,7 @@ def flatten_row(row: Mapping[Any, Any], fields: Mapping[str, Sequence[str]]) -> 
     """Return a row in which the records and lists that have `fields` (from `list_fields`) are replaced by these."""
     if not fields:
         return row
-    flat = {}
+    flat: dict[Any, Any] = {}
     for key, value in row.items():
         names = fields.get(plain(str(key)))
         if names and (value is None or (isinstance(value, NESTED) and not len(value))):

@@ -7,9 +7,11 @@ from deltalake import DeltaTable, write_deltalake
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.logs.opening import open_new_logs
 from edgetrain.datasets.opening import FolderOptions, open_folder
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.tables.files import TableOptions
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.tasks.builtin.digits import Digits
@@ -101,3 +103,20 @@ def test_a_task_without_columns_takes_those_in_the_files_and_an_owner_knows_each
         3.5: "year=2023",
         4.5: "year=2024",
     }
+
+
+def test_lists_that_give_no_columns_are_left_out_for_that_reason(tmp_path):
+    visits = [[*range(count)] for count in range(40)]
+    rows = pd.DataFrame({"fee": np.linspace(1, 2, 40) ** 2, "visits": visits, "label": ["no", "yes"] * 20})
+    rows.to_parquet(tmp_path / "north.parquet")
+    assert "lists that differ in length" in survey_tables(open_folder(tmp_path).tables).left_out["visits"]
+
+
+def test_the_partitions_of_a_log_are_clients_and_not_sensors(tmp_path):
+    times = pd.date_range("2024-01-31", periods=48, freq="h")
+    log = pd.DataFrame({"time": times, "month": times.strftime("%Y-%m"), "load": np.sin(np.arange(48))})
+    rows = pd.concat([log.assign(machine=name) for name in "ab"], ignore_index=True)
+    rows.to_parquet(tmp_path, partition_cols=["machine", "month"], index=False)
+    options = FolderOptions(tables=TableOptions(label_column="load"), input_options={"ahead": "1h"})
+    logs = open_new_logs(open_folder(tmp_path, options)).read(Reading(), Remarks())
+    assert [(client, len(table)) for client, table in logs] == [("machine-a", 48), ("machine-b", 48)]

@@ -475,7 +475,7 @@ def test_parquet_with_text_as_bytes(tmp_path):
     [
         ([1.5, None, 2.0], "row 2: wind is '': expected a number"),
         ([datetime.date(2024, 5, 1)] * 3, "row 1: wind is '2024-05-01': expected a number"),
-        ([[1.0], [2.0], [3.0]], "row 1: wind is '[1.0]': expected a number"),
+        ([[1.0], [2.0, 4.0], [3.0]], "row 1: wind is '[1.0]': expected a number"),
     ],
 )
 def test_bad_parquet(tmp_path, column, message):
