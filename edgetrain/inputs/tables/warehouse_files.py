@@ -21,16 +21,13 @@ from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table_logs import find_log, find_log_in
 
 PART: Final = re.compile(
-    r"""
-    part-(r-|m-)?\d{5}\b.*               # Spark and Hadoop
-    | part[-.]\d+\.parquet               # pyarrow and Dask
-    | [0-9a-f]{32}(-\d+\.|\.snappy\.).*  # pandas, and the AWS SDK for it
-    | \d{8}_\d{6}_\d{5}_\w{5}[_-].*      # Athena and Trino
-    | \d{6}_\d(_copy_\d+)?(\.gz)?        # Hive
-    | .*\d{4}_part_\d\d\b.*              # Redshift
-    | run-.*-part-.*\d{5}\b.*            # Glue
-    """,
-    re.VERBOSE,
+    r"part-(r-|m-)?\d{5}\b.*"  # Spark and Hadoop
+    r"|part[-.]\d+\.parquet"  # pyarrow and Dask
+    r"|[0-9a-f]{32}(-\d+\.|\.snappy\.).*"  # pandas, and the AWS SDK for it
+    r"|\d{8}_\d{6}_\d{5}_\w{5}[_-].*"  # Athena and Trino
+    r"|\d{6}_\d(_copy_\d+)?(\.gz)?"  # Hive
+    r"|.*\d{4}_part_\d\d\b.*"  # Redshift
+    r"|run-.*-part-.*\d{5}\b.*"  # Glue
 )
 #: Names that are those of parts only inside a partition.
 PARTITION_PART: Final = re.compile(r"(part[-.]|data_)\d+\..*|[0-9a-f-]{32,}\..*|\d+\.parquet")
