@@ -30,7 +30,7 @@ OPEN_PARTS: Final = 64
 
 @dataclass(frozen=True)
 class ArrowRows:
-    """The rows of the table at `path`, which `read` yields as Arrow's batches. Their `count` is 0 if it is unknown.
+    """The rows of the table at `path`, which `read` yields as Arrow's batches. Their `count` may be unknown.
 
     All methods raise `DataFileInvalid` if a file is damaged.
     """
@@ -38,7 +38,7 @@ class ArrowRows:
     path: Path
     schema: Any
     read: Callable[[], Iterator[Any]]
-    count: int = 0
+    count: int | None = None
     #: The columns that come from the names of folders.
     partitions: tuple[str, ...] = ()
     #: The files of a folder, each with its number of rows.
@@ -71,13 +71,15 @@ class ArrowRows:
         from edgetrain.inputs.tables.arrow_cells import convert_to_array, flatten_batch
 
         # Blocks cannot skip rows. These lists have all rows, and the caller drops those up to `begin` by their numbers.
-        if begin or 0 < self.count < text_rows.MIN_BLOCK_LINES:
+        if begin or (self.count is not None and self.count < text_rows.MIN_BLOCK_LINES):
             rows = self.read_rows(known)
             # This calls the function until it returns an empty list.
             yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
             return
         size = _count_block_rows(len(self.list_names(known)))
-        for before, batch in track(f"Reading {self.path.name}", self._read_batches(size), self.count // size + 1):
+        for before, batch in track(
+            f"Reading {self.path.name}", self._read_batches(size), (self.count or 0) // size + 1
+        ):
             columns = [convert_to_array(column) for _, column in flatten_batch(batch, self._lengths, known)]
             yield Block(before + 1 + np.arange(len(batch)), columns)
 
@@ -146,7 +148,7 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
                     f"{part} does not fit the parts before it ({error}): expected one table"
                 ) from error
     if not any(counts):
-        return ArrowRows(folder, _open(parts[0]).schema_arrow, lambda: iter(()))
+        return ArrowRows(folder, _open(parts[0]).schema_arrow, lambda: iter(()), 0)
     # As texts, values such as 007 keep their spelling.
     added = pa.schema((name, pa.string()) for name in partitions if plain(name) not in shared)
     schema = pa.schema([*added, *(field for field in schema if field.name not in added.names)])

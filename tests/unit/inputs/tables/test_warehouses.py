@@ -77,6 +77,12 @@ def test_parts_may_differ_in_their_columns(tmp_path: Path) -> None:
         read(tmp_path)
 
 
+def test_parquet_without_rows_gives_one_empty_piece(tmp_path: Path) -> None:
+    write(file := tmp_path / "part-0.parquet", {"fee": pa.array([], pa.int64())})
+    for path in (file, tmp_path):
+        assert [*map(list_texts, read_pieces(path, Reading()))] == [{"fee": []}]
+
+
 def test_a_partition_above_a_table_is_a_column_only_if_it_is_asked_for(tmp_path: Path) -> None:
     write(file := tmp_path / "seed=1/plan=basic/table.csv", "fee,age\n1,2\n")
     assert read(file) == {"fee": ["1"], "age": ["2"]}
