@@ -95,6 +95,11 @@ class FolderOptions:
     known_columns: tuple[str, ...] = ()
 
     @property
+    def names_clients(self) -> bool:
+        """Whether the files' names are the clients: no column names those, and none are made up."""
+        return self.clients is None and self.tables.client_column is None
+
+    @property
     def labels(self) -> LabelOptions:
         """What the options say about the classes of whole files."""
         tables = self.tables
@@ -348,7 +353,10 @@ class Folder:
 
     def find_client_files(self, endings: Sequence[str], listing: Listing | None = None) -> ClientFolder:
         """Return the files as `ClientFolder` does. Refuse those that are a test set if another one would be drawn."""
-        files = ClientFolder(self.path, endings, self.options.owner, listing, trains=self.options.trains)
+        options = self.options
+        files = ClientFolder(
+            self.path, endings, options.owner, listing, trains=options.trains, names_clients=options.names_clients
+        )
         # `tests` are an owner's files that are named like a test set. `share` is the fraction to hold out.
         if files.tests and self.options.hold_out.share:
             raise DataFileInvalid(f"{self.path}: {files.tests[0]} {LIKE_A_TEST_SET}")

@@ -45,6 +45,7 @@ from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.table_files import select_tables
+from edgetrain.inputs.tables.warehouses import read_stored_table
 
 #: A text file beside other tables is a description of them.
 TEXT: Final = ".txt"
@@ -66,7 +67,7 @@ class Encoder(InputEncoder):
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the table in a file, or in the text of a pipe."""
-        if path.is_file():
+        if path.is_file() or path.is_dir():
             return self._read_table(path, origin)
         with as_input_invalid(), path.open("rb") as pipe:
             return self._read_table(path, origin, read_piped_text(pipe, origin.where))
@@ -89,7 +90,7 @@ class Encoder(InputEncoder):
 
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file, unread. A pipe is read at once, because finding its table takes several readings."""
-        if not path.is_file():
+        if not (path.is_file() or path.is_dir()):
             return self.read_file(path, origin)
         return TableFile(path, origin)
 
@@ -139,7 +140,7 @@ class Encoder(InputEncoder):
                 # others, so the file is then read whole.
                 tables: Iterable[Table]
                 if reading.totals == "skip":
-                    tables = [read_table(file.path, reading)]
+                    tables = [read_stored_table(file.path, reading)]
                 else:
                     tables = read_pieces(file.path, reading)
                 for table in map(self.form.align_new_rows, tables):
@@ -155,6 +156,8 @@ class Encoder(InputEncoder):
     ) -> Table:
         with as_input_invalid():
             reading = self.form.request(origin.reading or Reading())
+            if body is None:
+                return self.form.align_new_rows(read_stored_table(path, reading))
             return self.form.align_new_rows(read_table(path, reading, body, max_columns=max_columns))
 
 

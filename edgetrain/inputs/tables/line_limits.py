@@ -25,6 +25,8 @@ PART_BYTES: Final = 2**16
 QUOTED: Final = re.compile(r'"[^"]*"')
 #: The beginning of a JSON list of objects, which is parsed as a whole, and may be a single line.
 JSON_LIST: Final = re.compile(r"\s*\[\s*\{")
+#: The beginning of several lines that are objects.
+JSON_LINES: Final = re.compile(r"\s*\{[^\n]*\}[ \t\r]*\n\s*\{")
 
 
 class TooWide(DataFileInvalid):

@@ -106,6 +106,8 @@ class Reading:
     is_log: bool | None = None
     #: The user's choice among the sheets of a workbook.
     sheet: str | None = None
+    #: The columns that are empty if the file lacks them, because other parts of its table have them.
+    filled: tuple[str, ...] = ()
 
     @classmethod
     def from_options(cls, options: ReadingOptions) -> Self:

@@ -21,17 +21,15 @@ from edgetrain import limits
 from edgetrain.common.installation import install_command
 from edgetrain.common.text.folders import refuse_pipe
 from edgetrain.errors import DataFileInvalid, ExtraMissing
-from edgetrain.inputs.tables import text_rows
 
 # The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
 from edgetrain.inputs.tables.file_bytes import Content, measure_longest_line, read_beginning, unpack
-from edgetrain.inputs.tables.line_limits import JSON_LIST, PART_BYTES, check_line_widths, decode_beginning
-from edgetrain.inputs.tables.parquet import read_parquet_pieces, read_parquet_rows
+from edgetrain.inputs.tables.line_limits import JSON_LINES, JSON_LIST, PART_BYTES, check_line_widths, decode_beginning
+from edgetrain.inputs.tables.parquet import open_parquet
 from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.spec import ENDINGS, JSON_ENDINGS, find_table_ending
-from edgetrain.inputs.tables.table_files import JSON_LINES
 from edgetrain.inputs.tables.text_encoding import SEPARATOR_LINE, find_table_encoding, is_binary
 from edgetrain.inputs.tables.text_rows import TextFile
 from edgetrain.inputs.tables.workbooks import Worksheet, load_worksheets
@@ -124,10 +122,8 @@ def read_sheets(
         raise DataFileInvalid(f"{path} is a Parquet file that was compressed again: unpack it first")
     if signature == PARQUET:
         _require_reader(path, "pyarrow")
-        pieces = partial(
-            read_parquet_pieces, path, min_rows=text_rows.MIN_BLOCK_LINES, piece_bytes=text_rows.PIECE_CHARACTERS
-        )
-        return [Sheet(path.name, partial(read_parquet_rows, path), pieces=pieces)]
+        rows = open_parquet(path)
+        return [Sheet(path.name, partial(rows.read_rows, known), pieces=partial(rows.read_pieces, known))]
     if not is_typed and is_binary(beginning, encoding):
         raise NoTable(f"{path} is not a table: expected text, a workbook or Parquet")
     content = unpack(path) if body is None else None

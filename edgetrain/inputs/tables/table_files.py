@@ -4,27 +4,24 @@ Most show by their name that they are tables. A `.json` file, or a compressed on
 metadata, annotations or any archive, so its beginning has to show it.
 """
 
-import re
 from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.text.decoding import is_binary
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.archives import ZIP, SeveralFiles, name_zipped_file
 from edgetrain.inputs.tables.file_bytes import read_beginning
-from edgetrain.inputs.tables.line_limits import JSON_LIST, decode_beginning
+from edgetrain.inputs.tables.line_limits import JSON_LINES, JSON_LIST, decode_beginning
 from edgetrain.inputs.tables.spec import (
     COMPRESSED_ENDINGS,
     ENDINGS,
     JSON_LINES_ENDINGS,
     find_table_ending,
-    has_table_ending,
     strip_table_ending,
 )
+from edgetrain.inputs.tables.text_encoding import is_binary
+from edgetrain.inputs.tables.warehouse_files import is_table
 
-#: The beginning of several lines that are objects.
-JSON_LINES: Final = re.compile(r"\s*\{[^\n]*\}[ \t\r]*\n\s*\{")
 #: The first line of JSON Lines is recognised if it has at most this size.
 LOOKED_AT: Final = 2**20
 
@@ -37,9 +34,9 @@ def select_files(paths: Iterable[Path], endings: Collection[str]) -> list[Path]:
 
 
 def select_tables(paths: Iterable[Path]) -> list[Path]:
-    """Return the files that are tables, in their order."""
+    """Return the files and the folders that are tables, in their order."""
     paths = [*paths]
-    tables = {path for path in paths if has_table_ending(path) or _is_zipped_table(path)}
+    tables = {path for path in paths if is_table(path) or _is_zipped_table(path)}
     # Beside other tables, such files describe them. So may a `.txt` file, which therefore does not count.
     if all(find_table_ending(path) == ".txt" for path in tables):
         tables.update(filter(_may_be_table, paths))
@@ -80,4 +77,4 @@ def _may_be_table(path: Path) -> bool:
         return False
     except DataFileInvalid, OSError:  # its reader refuses it by name, where skipping it might lose a part of a table
         return path.suffix.lower() != ZIP
-    return bool(beginning) and not is_binary(beginning)
+    return bool(beginning) and not is_binary(beginning, None)

@@ -67,7 +67,7 @@ class RecordingEncoder(InputEncoder):
         return [own, *super().group_files(files), texts]
 
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
-        """Return the file as a recording."""
+        """Return the file as a recording. A folder is a warehouse's table."""
         return Recordings([Recording(path, origin)])
 
     def join_files(self, read: Sequence[NamedInputs], remarks: Remarks, /) -> Sequence[NamedInputs]:
@@ -204,6 +204,9 @@ class RecordingEncoder(InputEncoder):
             yield from self.kind.load_module("encode").encode_table(settings, content, origin)
             return
         try:
+            if isinstance(content, Path) and content.is_dir():
+                yield from self.kind.load_module("encode").encode_path(settings, content, origin)
+                return
             if isinstance(content, Mapping):
                 yield from self.kind.load_module("encode").encode_files(settings, content, origin)
                 return
