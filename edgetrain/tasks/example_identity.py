@@ -57,7 +57,7 @@ def _mix(keys: Keys) -> Keys:
     """Return evenly spread numbers, even for similar keys, by the last step of the generator SplitMix64."""
     keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
     keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
-    return keys ^ (keys >> 31)
+    return np.asarray(keys ^ (keys >> 31), np.uint64)
 
 
 @dataclass(frozen=True)

@@ -88,7 +88,8 @@ def _list_candidates(sample: bytes, known: frozenset[str]) -> list[str]:
     usual = [one.name for one in get_candidates(EncodingEra.MODERN_WEB) if one.name not in ("shift_jis_2004", "euc_kr")]
     unicode = [*filter(is_unicode, usual)]
     # A pound sign or one accent fits most code pages, and windows-1252 is the commonest by far.
-    likely = ["cp1252", *(usual if sum(byte >= FIRST_BEYOND_ASCII for byte in set(sample)) >= MIN_BYTES else unicode)]
+    is_telling = sum(byte >= FIRST_BEYOND_ASCII for byte in set(sample)) >= MIN_BYTES
+    likely: list[str] = ["cp1252", *(usual if is_telling else unicode)]
     if not known:
         return likely
     names = [*usual, *(one.name for one in get_candidates(EncodingEra.LEGACY_MAC | EncodingEra.DOS))]

@@ -36,7 +36,13 @@ from edgetrain.datasets.owners import RENAMED, client_ids
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.splits import TRAINED_ON, are_splits, find_held_out, is_held_out, resembles_held_out
-from edgetrain.datasets.tables.listing import hash_folder, list_tables, list_varying_partitions, name_tables
+from edgetrain.datasets.tables.listing import (
+    hash_folder,
+    list_tables,
+    list_varying_partitions,
+    name_tables,
+    recall_hash,
+)
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
 from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
@@ -92,10 +98,15 @@ def list_client_files(
         raise DataFileInvalid(f"{folder} has no {' or '.join(f'*{end}' for end in endings)}: expected {wanted}")
     for name in sorted(every.keys() - files.keys()):
         remarks.name(f"Skipped, because the files of clients end in {' or '.join(endings)}", name)
-    for name in find_compressed_copies(files):
+    for name in find_compressed_copies(_select_loose(files)):
         remarks.name(SKIPPED_COPIES, name)
         del files[name]
     return files
+
+
+def _select_loose[Value](by_name: Mapping[str, Value]) -> dict[str, Value]:
+    """Return the entries of the files outside partitions. Equal files in two partitions have different rows."""
+    return {name: value for name, value in by_name.items() if not any(map(is_partition, name.split("/")[:-1]))}
 
 
 class ClientFolder:
@@ -146,9 +157,7 @@ class ClientFolder:
         # Drop accidental copies, assign the other files to clients, and then leave out an owner's test files, or with
         # `trains=False` all but these.
         hashes = {name: hash_file(path) for name, path in files.items() if not path.is_dir()}
-        # Equal files in different partitions have different rows.
-        loose = {name: digest for name, digest in hashes.items() if not any(map(is_partition, name.split("/")[:-1]))}
-        for name in sorted(find_copies(loose)):
+        for name in sorted(find_copies(_select_loose(hashes))):
             self._remarks.name(SKIPPED_COPIES, name)
             del files[name]
         self.tests = [] if owner is None or folder in files.values() else _find_test_files([*files], self._remarks)
@@ -443,5 +452,4 @@ def hash_file(path: Path) -> str:
         return hashlib.sha256(repr(hash_folder(path, path)).encode()).hexdigest()
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected a client's examples")
-    with path.open("rb") as opened:
-        return hashlib.file_digest(opened, "sha256").hexdigest()
+    return recall_hash(path)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from edgetrain.common.text.folders import files_below
 from edgetrain.datasets.splits import find_held_out
+from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.partitions import may_name_clients, read_partitions
 from edgetrain.inputs.tables.table_logs import find_log
 from edgetrain.inputs.tables.warehouse_files import gather_tables, list_parts
@@ -49,13 +50,22 @@ def list_varying_partitions(names: Iterable[str]) -> list[str]:
     return [column for column, found in values.items() if len(found) > 1]
 
 
+def recall_hash(path: Path) -> str:
+    """Return a file's SHA-256. Generating a task and importing its data both ask for it."""
+
+    def compute(_spool: object) -> str:
+        with path.open("rb") as opened:
+            return hashlib.file_digest(opened, "sha256").hexdigest()
+
+    return recall(path, "its hash", compute)
+
+
 def hash_folder(table: Path, top: Path) -> dict[str, str]:
     """Return the SHA-256 of each file of a folder that is one table, by its path below `top`."""
     hashes = {}
     log = find_log(table)
     for path in list_parts(table) if log is None else files_below(table):
-        with path.open("rb") as opened:
-            hashes[path.relative_to(top).as_posix()] = hashlib.file_digest(opened, "sha256").hexdigest()
+        hashes[path.relative_to(top).as_posix()] = recall_hash(path)
     if log is not None:
         # A deletion may change only the log, which gets a new file for each change.
         entries = [(path.name, path.stat().st_size) for path in files_below(log.folder)]

@@ -4,7 +4,7 @@ Nested columns are flattened by the rules in `nested.py`.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 import numpy as np
@@ -15,14 +15,16 @@ from pyarrow import types
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.numbers import Cell
-from edgetrain.inputs.tables.blocks import FREE_WIDTH, encode_cells
+from edgetrain.inputs.tables.blocks import MAX_WHOLE, Repeated, can_pad, encode_cells
+from edgetrain.inputs.tables.cells import is_within
 from edgetrain.inputs.tables.nested import SEPARATOR, is_asked_whole, join_texts
 
 #: What pyarrow raises for a value that Python's types cannot hold, such as a date after the year 9999, or text that is
 #: not UTF-8.
 CELL_ERRORS: Final = (OverflowError, ValueError)
-#: Whole numbers below this keep all their digits as floats.
-MAX_WHOLE: Final = 1e15
+#: A column is stored as `Repeated` if its cells occur this often on average, also among its first ones.
+MIN_REPEATS: Final = 16
+FIRST_CELLS: Final = 4096
 
 
 def measure_lists(schema: Any, batches: Iterable[Any]) -> dict[str, int]:
@@ -91,18 +93,20 @@ def _is_text(kind: Any) -> bool:
     return bool(types.is_string(kind) or types.is_large_string(kind) or types.is_string_view(kind))
 
 
-def convert_to_array(column: Any) -> Array:
+def convert_to_array(column: Any) -> Array | Repeated:
     """Return a column as that of a `Block`.
 
     Numbers become float64, with NaN for a null, unless they are integers that would lose digits. Texts, truth values,
     dates and time stamps become an array of text, in which a null is empty. Any other column keeps Python's objects.
     """
     kind = column.type
-    if _is_number(kind):
-        values = _read_numbers(column)
-        if types.is_floating(kind) or not (np.abs(values) >= MAX_WHOLE).any():
+    if types.is_floating(kind):
+        return _read_numbers(column)
+    if types.is_integer(kind):
+        values = _keep_repeats(column, _read_numbers)
+        if is_within(values.different if isinstance(values, Repeated) else values, MAX_WHOLE - 1):
             return values
-    elif (_is_text(kind) and (texts := _pad_texts(column)) is not None) or (
+    elif (_is_text(kind) and (texts := _convert_valid_texts(column)) is not None) or (
         types.is_timestamp(kind) and (texts := _format_seconds(column)) is not None
     ):
         return texts
@@ -110,7 +114,9 @@ def convert_to_array(column: Any) -> Array:
         # Only the different values become Python's objects.
         indexed = column.dictionary_encode()
         different = _encode_texts([*convert_to_cells(indexed.dictionary), None])
-        return np.asarray(different[np.nan_to_num(_read_numbers(indexed.indices), nan=-1).astype(np.intp)])
+        codes = np.nan_to_num(_read_numbers(indexed.indices), nan=len(different) - 1)
+        coded = Repeated(different, codes.astype(np.min_scalar_type(len(different))))
+        return coded if MIN_REPEATS * len(different) <= len(column) else coded[:]
     cells = convert_to_cells(column)
     if types.is_timestamp(kind) or all(isinstance(cell, str | None) for cell in cells):
         return _encode_texts(cells)
@@ -126,25 +132,46 @@ def _read_numbers(column: Any) -> Array:
     return np.asarray(column.to_numpy(zero_copy_only=False), np.float64)
 
 
-def _pad_texts(column: Any) -> Array | None:
-    """Return short texts as byte strings, straight from Arrow's memory; None if they do not fit that form."""
-    texts = column.cast(pa.large_string()).fill_null("")
-    width = max(pc.max(pc.binary_length(texts)).as_py(), 1)
-    if width > FREE_WIDTH:
-        return None
-    padded = pc.ascii_rpad(texts, width, "\0")
-    data = np.frombuffer(padded.buffers()[2], np.uint8, width * len(texts))
-    # The cells' own NULs could not be told from the padding.
-    if np.count_nonzero(data) != pc.sum(pc.binary_length(texts)).as_py():
-        return None
+def _convert_valid_texts(column: Any) -> Array | Repeated | None:
+    """Return texts as `convert_texts` does, with empty ones for nulls; None if one is not UTF-8, or has a NUL."""
+    texts = column.cast(pa.large_string())
+    texts = texts.fill_null("") if texts.null_count else texts
     try:
-        padded.validate(full=True)
-    except pa.ArrowInvalid:  # it is not UTF-8
+        texts.validate(full=True)
+    except pa.ArrowInvalid:
         return None
-    return data.view(f"S{width}")
+    # A cell's own NUL could not be told from the padding.
+    _, offsets, characters = texts.buffers()
+    begin, end = np.frombuffer(offsets, np.int64)[[texts.offset, texts.offset + len(texts)]]
+    return convert_texts(texts) if begin == end or np.frombuffer(characters, np.uint8)[begin:end].all() else None
 
 
-def _format_seconds(column: Any) -> Array | None:
+def convert_texts(texts: Any) -> Array | Repeated:
+    """Return strings without nulls and NULs as the column of a `Block`, straight from Arrow's memory."""
+    return _keep_repeats(texts, _pad)
+
+
+def _keep_repeats(column: Any, convert: Callable[[Any], Array]) -> Array | Repeated:
+    """Convert a column's cells, or only its different ones if these are few."""
+    if MIN_REPEATS * len(column[:FIRST_CELLS].unique()) > min(len(column), FIRST_CELLS):
+        return convert(column)
+    coded = column.dictionary_encode(null_encoding="encode")
+    # A sorted column may repeat only at its beginning.
+    if MIN_REPEATS * len(coded.dictionary) > len(column):
+        return convert(column)
+    codes = np.frombuffer(coded.indices.buffers()[1], np.int32, len(column))
+    return Repeated(convert(coded.dictionary), codes.astype(np.min_scalar_type(len(coded.dictionary))))
+
+
+def _pad(texts: Any) -> Array:
+    """Return strings as padded bytes, unless that would waste memory."""
+    width = max(pc.max(pc.binary_length(texts)).as_py(), 1)
+    if not can_pad(width, texts.nbytes / len(texts)):
+        return np.array(texts.to_pylist(), "T")
+    return np.frombuffer(pc.ascii_rpad(texts, width, "\0").buffers()[2], f"S{width}", len(texts)).copy()
+
+
+def _format_seconds(column: Any) -> Array | Repeated | None:
     """Return time stamps as Python writes them, if all are whole seconds in UTC or without a zone; otherwise None."""
     if (zone := column.type.tz) not in (None, "UTC"):
         return None
@@ -152,7 +179,7 @@ def _format_seconds(column: Any) -> Array | None:
         texts = column.cast(pa.timestamp("s")).cast(pa.string())
     except pa.ArrowInvalid:
         return None
-    return _pad_texts(pc.binary_join_element_wise(texts, "+00:00", "") if zone else texts)
+    return _convert_valid_texts(pc.binary_join_element_wise(texts, "+00:00", "") if zone else texts)
 
 
 def convert_to_cells(column: Any) -> list[Cell]:

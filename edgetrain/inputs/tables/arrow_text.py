@@ -14,7 +14,8 @@ import pyarrow.compute as pc
 from pyarrow.csv import ConvertOptions, ParseOptions, ReadOptions, read_csv
 
 from edgetrain.common.array_types import Array
-from edgetrain.inputs.tables.blocks import SPACE, Block, Repeated, can_pad, view_bytes
+from edgetrain.inputs.tables.arrow_cells import convert_texts
+from edgetrain.inputs.tables.blocks import SPACE, Block, Repeated, view_bytes
 from edgetrain.inputs.tables.quotes import split_cells
 
 #: The spaces that `csv` skips if spaces separate the cells: at the beginning of a line, and all but one of several.
@@ -22,9 +23,6 @@ SURPLUS_SPACES: Final = re.compile(rb"(?m)^ +| +(?= )")
 #: Text with a quote that is not one of a pair around a cell without spaces.
 QUOTED_SPACE: Final = re.compile(rb'\A(?:[^"]++|"[^" ]*+")*+"')
 FIRST_LINE: Final = re.compile(r"[^\n]+")
-#: A column is stored as `Repeated` if its cells occur this often on average, also among its first ones.
-MIN_REPEATS: Final = 16
-FIRST_CELLS: Final = 4096
 
 
 def split_text(text: str, separator: str, first_line: int) -> Block | None:
@@ -91,26 +89,6 @@ def _is_indented(cells: Array) -> bool:
     if cells.dtype.kind == "S":
         return bool((view_bytes(cells)[:, 0] == SPACE).any())
     return bool(np.strings.startswith(cells, " ").any())
-
-
-def convert_texts(cells: Any) -> Array | Repeated:
-    """Return pyarrow's strings, which have no nulls and no NUL, as the column of a block."""
-    if MIN_REPEATS * len(cells[:FIRST_CELLS].unique()) > min(len(cells), FIRST_CELLS):
-        return _pad(cells)
-    coded = cells.dictionary_encode()
-    # A sorted column may repeat only at its beginning.
-    if MIN_REPEATS * len(coded.dictionary) > len(cells):
-        return _pad(cells)
-    codes = np.frombuffer(coded.indices.buffers()[1], np.int32, len(cells))
-    return Repeated(_pad(coded.dictionary), codes.astype(np.min_scalar_type(len(coded.dictionary))))
-
-
-def _pad(cells: Any) -> Array:
-    """Return strings as padded bytes, unless that would waste memory."""
-    width = max(pc.max(pc.binary_length(cells)).as_py(), 1)
-    if not can_pad(width, cells.nbytes / len(cells)):
-        return np.array(cells.to_pylist(), "T")
-    return np.frombuffer(pc.ascii_rpad(cells, width, "\0").buffers()[2], f"S{width}", len(cells)).copy()
 
 
 def _parse_floats(cells: Any) -> Array | None:

@@ -19,6 +19,8 @@ SPACE: Final = ord(" ")
 #: A column's cells are padded to the longest one. That may take this many bytes for each, or this multiple of the mean.
 FREE_WIDTH: Final = 64
 MAX_PADDING: Final = 8
+#: Whole numbers below this keep all their digits as floats.
+MAX_WHOLE: Final = 1e15
 
 
 @dataclass(frozen=True)

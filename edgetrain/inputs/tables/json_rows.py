@@ -21,13 +21,12 @@ from edgetrain.common.text.json_reading import JsonInvalid, check_names
 from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables import text_rows
-from edgetrain.inputs.tables.blocks import Block, Row, encode_cells
+from edgetrain.inputs.tables.blocks import MAX_WHOLE, Block, Row, encode_cells
 from edgetrain.inputs.tables.clocks import NAME, are_unix_times
 from edgetrain.inputs.tables.dates import DAY, MILLISECONDS
 from edgetrain.inputs.tables.file_bytes import count_bytes
 from edgetrain.inputs.tables.line_limits import TooWide
 from edgetrain.inputs.tables.nested_json import Flattener, Route, name_route
-from edgetrain.inputs.tables.parquet import MAX_WHOLE
 from edgetrain.inputs.tables.text_rows import TextFile
 
 EXPECTED: Final = "expected an object in each line, or one list of objects, as pandas writes with orient='records'"

@@ -12,7 +12,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import Spool
 from edgetrain.common.text.names import plain
-from edgetrain.inputs.tables.blocks import Block, encode_cells
+from edgetrain.inputs.tables.blocks import Block, Repeated, encode_cells
 from edgetrain.inputs.tables.packed import Cells, PackedColumn, Piece
 from edgetrain.inputs.tables.packing import pack_columns
 from edgetrain.inputs.tables.table import Table
@@ -77,7 +77,7 @@ def _pack(cells: Array) -> PackedColumn:
 
 def repeat_text(text: str, rows: int) -> PackedColumn:
     """Return a column with this text in each row. Packed cells are UTF-8, so a lone surrogate becomes `?`."""
-    cells = np.broadcast_to(np.array(text.encode(errors="replace")), rows)
+    cells = Repeated(np.array([text.encode(errors="replace")]), np.broadcast_to(np.uint8(0), rows))
     if text:
         return PackedColumn([Piece(cells)])
     # An empty column is declared as numbers without a decimal mark ("unmarked"), whose parsed values are all gaps. If
