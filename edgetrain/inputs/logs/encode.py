@@ -30,6 +30,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin, NoWindow, add_series
 from edgetrain.inputs.logs.cutter import Cut
+from edgetrain.inputs.logs.date_order import DateEvidence, check_date_order
 from edgetrain.inputs.logs.files import LogFiles, LogFolder, read_log
 from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import LogReader, describe_irregularities, make_reading
@@ -100,13 +101,16 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
     """
     table = make_reading(settings, origin.reading or Reading()).apply(table)
     options = _read_clock_options(origin)
+    columns = choose_series_columns(settings, table, *options)
+    clock = RowParser(settings, Counter(), *options).find_clock_columns(table)
+    check_date_order(DateEvidence.from_settings(settings), table, clock, doubts_dots=True)
     counts = Counter[str]()
     places = Places()
     lacking: list[str] = []
     first_refusal = None
     has_windows = False
     # A series without a window is only noted. The table is refused if no series has one.
-    for series, log in split_series(table, choose_series_columns(settings, table, *options)):
+    for series, log in split_series(table, columns):
         reader = LogReader(settings, *options)
         try:
             for cut in reader.read(log):
@@ -131,7 +135,9 @@ def _encode_pieces(
 
     `columns` name each row's series. Each series has its own reader, which continues from one piece to the next.
     """
-    readers = SeriesReaders(settings, *_read_clock_options(origin))
+    options = _read_clock_options(origin)
+    readers = SeriesReaders(settings, *options)
+    evidence = DateEvidence.from_settings(settings)
     # The series that have given at least one window.
     answered = set[str | None]()
 
@@ -142,12 +148,15 @@ def _encode_pieces(
 
     for table in pieces:
         if len(table):
+            evidence.add(table, RowParser(settings, Counter(), *options).find_clock_columns(table))
+            # This is called for its error. A remark is reported once, at the end.
+            evidence.check()
             for series, log in split_series(table, columns):
                 yield from (make_batch(series, cut) for cut in readers.open(series).feed_in_batches(log))
         yield from _report_notes(settings, table.notes, ())
     yield from (make_batch(series, readers.open(series).finish()) for series in readers)
     lacking = [series for series in readers if series is not None and series not in answered]
-    yield from _report_notes(settings, (), _list_notes(readers.count_irregularities(), Places(), lacking))
+    yield from _report_notes(settings, evidence.check(), _list_notes(readers.count_irregularities(), Places(), lacking))
 
 
 def _list_notes(counts: Counter[str], places: Places, lacking: Sequence[str]) -> list[str]:

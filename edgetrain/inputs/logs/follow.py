@@ -32,6 +32,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.logs.cutter import EMPTY, GAPS, INCOMPLETE, Cut
+from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
@@ -70,8 +71,13 @@ class LogStream:
 
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
         self._where = origin.where
-        self._readers = SeriesReaders(settings, *_parse_options(origin))
-        #: The irregularities that have occurred in any series.
+        self._options = _parse_options(origin)
+        self._readers = SeriesReaders(settings, *self._options)
+        self._evidence = DateEvidence.from_settings(settings)
+        self._has_answered = False
+        #: Whether a series has been skipped for `MAX_SERIES`.
+        self._is_full = False
+        #: The irregularities that have occurred in any series, and the remarks on the order of dates.
         self._reported = set[str]()
         self._losses = _list_losses(settings)
         #: For some series, the end of the window that was answered before the next row could confirm its time.
@@ -82,18 +88,17 @@ class LogStream:
     def continue_with(self, settings: Windows) -> None:
         """Cut the windows of another model from the next row on."""
         self._readers.continue_with(settings)
+        self._evidence = self._evidence.continue_with(settings)
         self._losses.update(_list_losses(settings))
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
+        settings = self._readers.settings
         batches = []
-        for series, log in split_series(table, self._readers.settings.series_columns):
+        skipped = []
+        for series, log in split_series(table, settings.series_columns):
             if series not in self._readers and len(self._readers) >= MAX_SERIES:
-                fault = (
-                    f"{self._where} has more than {MAX_SERIES:,} series, so {series} is skipped: "
-                    "divide it into several inputs"
-                )
-                batches.append(ExampleBatch(np.empty((0, *self._readers.settings.shape), np.float32), faults=(fault,)))
+                skipped.append(series)
                 continue
             reader = self._readers.open(series)
             # `counts` is a copy, so the difference after feeding has what these rows have added.
@@ -105,7 +110,15 @@ class LogStream:
             batches.append(self._make_batch(series, [*outcomes, preview], reader.counts - before, place))
             if len(preview):
                 self._previewed[series] = float(preview.ends[-1])
-        return self._join_batches(batches)
+        if skipped and not self._is_full:
+            self._is_full = True
+            fault = (
+                f"{self._where} has more than {MAX_SERIES:,} series, so {skipped[0]} is skipped, and so are all "
+                "further ones: divide it into several inputs"
+            )
+            batches.append(ExampleBatch(np.empty((0, *settings.shape), np.float32), faults=(fault,)))
+        self._evidence.add(table, RowParser(settings, Counter(), *self._options).find_clock_columns(table))
+        return self._check_dates(self._join_batches(batches), len(table))
 
     def finish(self) -> ExampleBatch:
         """Return the last windows."""
@@ -115,7 +128,23 @@ class LogStream:
             before = reader.counts
             cut = reader.finish()
             batches.append(self._make_batch(series, [cut], reader.counts - before, "at its end"))
-        return self._join_batches(batches)
+        batch = self._join_batches(batches)
+        return self._check_dates(batch, len(batch.x))
+
+    def _check_dates(self, batch: ExampleBatch, rows: int) -> ExampleBatch:
+        """Return a batch, or a fault for each of its `rows` while the dates contradict the order of day and month.
+
+        The readers have taken the rows nevertheless, so the log continues if a later date proves the order right.
+        """
+        try:
+            remarks = self._evidence.check()
+        except DataFileInvalid as error:
+            earlier = ". The answers so far may have wrong dates" if self._has_answered else ""
+            return ExampleBatch(batch.x[:0], faults=(f"{error}{earlier}",) * rows)
+        self._has_answered |= bool(len(batch.x))
+        notes = [f"{remark}: {cell}" for remark, cell in remarks if remark not in self._reported]
+        self._reported.update(remark for remark, _ in remarks)
+        return replace(batch, notes=(*batch.notes, *notes))
 
     def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
         """Return the windows of one series with their times, and the messages about its rows.

@@ -266,13 +266,13 @@ class RowParser:
         """Return seconds as the log writes its times. Without a time column, they count from its first row."""
         return (self._notation or Notation()).format(seconds, self.unit)
 
-    def find_clock_columns(self, table: Table) -> list[int | None]:
+    def find_clock_columns(self, table: Table) -> list[int]:
         """Return the positions of the columns with the times; none if the rows are evenly spaced.
 
         Raises as `_find_clock` does.
         """
         if parts := list_clock_columns(table, self._clock_name):
-            return [*map(table.find, parts)]
+            return [table.place(part, "a part of the clock") for part in parts]
         place = self._find_clock(table)
         return [] if place is None else [place]
 
