@@ -168,7 +168,7 @@ class ForecastSource(LogSource):
         are_dated = True
         # `owner` is the client that the file belongs to. A column of clients may give its rows to other ones. `part` is
         # the name of a series, and `log` has its rows.
-        for owner, table in tables.read(self._form.adapt_reading(tables.options.reading), remarks):
+        for owner, table in self._read_tables(remarks):
             counts = Counter[str]()
             places = Places()
             for client, person, part, log in self._split_series(owner, table):

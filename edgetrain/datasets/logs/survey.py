@@ -30,13 +30,14 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import SECONDS, TimeUnit
-from edgetrain.common.text.option_words import option
+from edgetrain.common.text.option_words import option, or_option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import ClockColumns, find_log_clock
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.unread_times import EXPECTED_TIMES, refuse_unread_times
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
 from edgetrain.inputs.logs.rows import RowParser, order_rows, read_clock_numbers
 from edgetrain.inputs.logs.series import split_series
@@ -205,9 +206,11 @@ def _measure_logs(
 
     Raises:
         DataFileInvalid: half of the rows or more are in logs that cannot be measured. If fewer are, the import refuses
-            or skips these logs, and names them.
+            or skips these logs, and names them. Or the logs differ in their order of day and month.
     """
     measured = []
+    # An order of day and month -> the first table that has it.
+    orders: dict[bool | None, str] = {}
     first_error = None
     rows = 0
     for _, table in tables.read(tables.options.reading, Remarks()):
@@ -224,9 +227,17 @@ def _measure_logs(
         for log in logs:
             rows += len(log)
             try:
-                measured.append((measure(log.rows(slice(MAX_MEASURED_ROWS)), found), len(log)))
+                clock = measure(log.rows(slice(MAX_MEASURED_ROWS)), found)
             except DataFileInvalid as error:
                 first_error = first_error or error
+            else:
+                measured.append((clock, len(log)))
+                orders.setdefault(clock.day_first, table.where)
+    if True in orders and False in orders:
+        raise DataFileInvalid(
+            f"dates in {orders[True]} seem to begin with the day, and dates in {orders[False]} with the month: "
+            f"expected one order in all logs, or dates such as 2024-12-31{or_option('date_order', 'day-first', 'month-first')}"
+        )
     if first_error is not None and 2 * sum(count for _, count in measured) <= rows:
         raise first_error
     return measured
@@ -282,11 +293,10 @@ def _combine_clocks(clocks: list[Clock], deciding: list[Clock], rate: float | No
         key=lambda one: (one.rate, one.is_irregular, one.archive_rate or 0, one.is_dated, one.column, one.unit or ""),
     )
     median = ordered[(len(ordered) - 1) // 2]
-    orders = [clock.day_first for clock in clocks if clock.day_first is not None]
     return replace(
         median,
         rate=rate or median.rate,
-        day_first=median_low(orders) if orders else None,
+        day_first=next((clock.day_first for clock in clocks if clock.day_first is not None), None),
         has_short_dates=any(clock.has_short_dates for clock in clocks),
         zones=frozenset(zone for clock in clocks for zone in clock.zones),
     )
@@ -463,6 +473,10 @@ def _measure_clock(
             unit = find_named_unit(name) or _guess_unit(log, place, float(np.median(times)), period, window, rate)
         tick = np.median(ticks) * SECONDS[unit or "s"]
         period = period * SECONDS[unit or "s"]
+        evidence = DateEvidence(None, period)
+        evidence.add(log, [place])
+        # This is called for its error. The import reports its remark.
+        evidence.check()
         _refuse_bursts(log, found, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         # Rounded times are accepted if the tick is too short to hide a gap (`MAX_TICK`), lasts only a few rows, or is
         # at most a window. Up to `MAX_COPIES` equal rows with one time count as one row that was written again, and

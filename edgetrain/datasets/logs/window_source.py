@@ -61,6 +61,7 @@ from edgetrain.datasets.tables.contradictions import check_columns
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
+from edgetrain.inputs.logs.date_order import DateEvidence, check_date_order
 from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill
 from edgetrain.inputs.logs.places import Places
 from edgetrain.inputs.logs.reader import explain_no_window
@@ -277,7 +278,7 @@ class LogSource(RecordingSource):
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
         # For each series: read its labels, order its rows by time, find their earlier sides, check its size, and cut
         # it.
-        for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
+        for client, table in self._read_tables(remarks):
             counts = Counter[str]()
             total_before = total
             places = Places()
@@ -435,6 +436,22 @@ class LogSource(RecordingSource):
         """Return the client if only its own earlier examples may decide its sides."""
         is_apart = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_apart
         return client if is_apart and self.has_owners else None
+
+    def _read_tables(self, remarks: Remarks) -> Iterator[tuple[str, Table]]:
+        """Yield each table with its client, after checking the order of day and month.
+
+        A logger may begin a file each day, so the dates of a client's files are also checked together, at the end.
+        """
+        settings = self._settings
+        by_client = defaultdict[str, DateEvidence](lambda: DateEvidence.from_settings(settings))
+        for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
+            clock = RowParser(settings, Counter(), self._rate, self._time_column).find_clock_columns(table)
+            check_date_order(DateEvidence.from_settings(settings), table, clock)
+            by_client[client].add(table, clock)
+            yield client, table
+        for evidence in by_client.values():
+            for remark, cell in evidence.check():
+                remarks.name(remark, cell)
 
     def _split_series(self, client: str, table: Table) -> Iterator[tuple[str, int, str | None, Table]]:
         """Yield the client, the person, the name and the rows of each series in a table.

@@ -19,6 +19,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import ClockColumns, find_table_clock
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct
@@ -77,11 +78,22 @@ class RowClocks:
 
         `places` is the result of `find_places`. The columns go from the coarsest to the finest, such as a date and a
         time of day.
+
+        Raises:
+            DataFileInvalid: the clock is an input, and its dates contradict the order of day and month.
         """
         unknown = np.full(len(table), np.nan)
         if not places:
             return unknown
+        column = self._dates.get(plain(table.names[places[0]]))
+        evidence = DateEvidence(None if column is None else column.day_first)
+        evidence.add(table, places)
+        # The model would learn from the wrong dates of an input, so this error is not caught.
+        if column is not None:
+            evidence.check()
         try:
+            for remark, cell in evidence.check():
+                remarks.name(remark, cell)
             joined, own_places = _expand_periods(table, places)
             first, *finer = (self._read_column(joined, place) for place in own_places)
         except DataFileInvalid as error:  # the column is no input, so the table can be used without it

@@ -11,6 +11,7 @@ UTC, and a task stores it as a text such as `+09:00`.
 import re
 from collections.abc import Iterable
 from datetime import UTC, date, datetime, time, timedelta
+from functools import lru_cache
 from typing import Final
 
 from edgetrain.common.text.numbers import Cell
@@ -46,6 +47,8 @@ ZONE_AFTER_HALF: Final = re.compile(r"(?<=[AP]M)(?=Z|UTC)")
 MONTHS: Final = 12
 #: A longer text is not a date.
 MAX_CHARACTERS: Final = 60
+#: The number of texts whose moments are remembered. The series of a long table repeat the same times.
+PARSED_TEXTS: Final = 4096
 #: The name of the zone of times that were written without one.
 LOCAL: Final = "local"
 #: The form of every other zone. The groups are its sign, hours and minutes.
@@ -144,6 +147,7 @@ def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
     return orders
 
 
+@lru_cache(PARSED_TEXTS)
 def _parse_text(text: str, *, day_first: bool) -> datetime | None:
     """Return the moment that a text means, or None if it is not a valid one with this order of day and month."""
     from dateutil import parser
