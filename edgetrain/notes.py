@@ -38,6 +38,7 @@ NoteCode = Literal[
     "own_model",  # a device's owner runs another version, with `device run --model`
     # Messages that their reader may show differently. No record stores these.
     "routine_step",  # of a deployment or a setup
+    "lasting_fault",  # it holds for all further rows of a stream, so a device says it once
     "unnamed_input",  # it begins with "the input": the subject is the rest of the sentence
     "unnamed_example",  # it begins with an example's position, which is the amount: the subject is the rest
 ]

@@ -35,7 +35,7 @@ from edgetrain.federated.fleet.health import describe_cause
 from edgetrain.inputs.examples import describe_start, name_times
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers
-from edgetrain.notes import find_note, read_message
+from edgetrain.notes import find_note, has_code, read_message
 
 #: The most instances that are answered at once.
 BATCH: Final = 256
@@ -62,6 +62,7 @@ class Answerer:
         # These are the notes on reading that were printed, and for each column the time of its last note on outliers.
         self._notes: set[str] = set()
         self._noted_at: dict[str, float] = {}
+        self._lasting_faults: dict[str, None] = {}
         self._is_cut_short = False
         #: The number of answers given to `tell`, and of times that some input got no answer.
         self.answered = self.unanswered = 0
@@ -249,8 +250,11 @@ class Answerer:
                     self.unanswered += 1
                 self._device.health.count(running.version, refusal=remark)
         # `groupby` merges equal messages that follow each other.
-        for text, _ in groupby(one.text if isinstance(one, Notice) else str(one) for one in remarks):
-            self._say(text)
+        for text, _ in groupby(one.text if isinstance(one, Notice) else read_message(one) for one in remarks):
+            if text not in self._lasting_faults:
+                self._say(text)
+            if has_code(text, "lasting_fault"):
+                remember_recent(self._lasting_faults, text, None, NOTES)
 
 
 def _locate_outlier(part: InputImage | Instances, named: str) -> str:

@@ -234,9 +234,10 @@ def _measure_logs(
                 measured.append((clock, len(log)))
                 orders.setdefault(clock.day_first, table.where)
     if True in orders and False in orders:
+        remedy = or_option("date_order", "day-first", "month-first")
         raise DataFileInvalid(
             f"dates in {orders[True]} seem to begin with the day, and dates in {orders[False]} with the month: "
-            f"expected one order in all logs, or dates such as 2024-12-31{or_option('date_order', 'day-first', 'month-first')}"
+            f"expected one order in all logs, or dates such as 2024-12-31{remedy}"
         )
     if first_error is not None and 2 * sum(count for _, count in measured) <= rows:
         raise first_error

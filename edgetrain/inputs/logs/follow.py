@@ -51,6 +51,7 @@ from edgetrain.inputs.tables.headers import number_columns
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
+from edgetrain.notes import Note
 
 #: The irregularities that cost windows: a gap in time, a clock that jumps back, a stray, an isolated row at either end,
 #: a running total that dips, a row without a time, and one without readings. `_list_losses` adds missing channels.
@@ -75,8 +76,6 @@ class LogStream:
         self._readers = SeriesReaders(settings, *self._options)
         self._evidence = DateEvidence.from_settings(settings)
         self._has_answered = False
-        #: Whether a series has been skipped for `MAX_SERIES`.
-        self._is_full = False
         #: The irregularities that have occurred in any series, and the remarks on the order of dates.
         self._reported = set[str]()
         self._losses = _list_losses(settings)
@@ -95,10 +94,10 @@ class LogStream:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
         settings = self._readers.settings
         batches = []
-        skipped = []
+        skipped = 0
         for series, log in split_series(table, settings.series_columns):
             if series not in self._readers and len(self._readers) >= MAX_SERIES:
-                skipped.append(series)
+                skipped += len(log)
                 continue
             reader = self._readers.open(series)
             # `counts` is a copy, so the difference after feeding has what these rows have added.
@@ -110,13 +109,12 @@ class LogStream:
             batches.append(self._make_batch(series, [*outcomes, preview], reader.counts - before, place))
             if len(preview):
                 self._previewed[series] = float(preview.ends[-1])
-        if skipped and not self._is_full:
-            self._is_full = True
+        if skipped:
             fault = (
-                f"{self._where} has more than {MAX_SERIES:,} series, so {skipped[0]} is skipped, and so are all "
-                "further ones: divide it into several inputs"
+                f"{self._where} has more than {MAX_SERIES:,} series, so all after {[*self._readers][-1]} are skipped: "
+                "divide it into several inputs"
             )
-            batches.append(ExampleBatch(np.empty((0, *settings.shape), np.float32), faults=(fault,)))
+            batches.append(self._refuse_rows(fault, skipped))
         self._evidence.add(table, RowParser(settings, Counter(), *self._options).find_clock_columns(table))
         return self._check_dates(self._join_batches(batches), len(table))
 
@@ -140,11 +138,16 @@ class LogStream:
             remarks = self._evidence.check()
         except DataFileInvalid as error:
             earlier = ". The answers so far may have wrong dates" if self._has_answered else ""
-            return ExampleBatch(batch.x[:0], faults=(f"{error}{earlier}",) * rows)
+            return self._refuse_rows(f"{error}{earlier}", rows)
         self._has_answered |= bool(len(batch.x))
         notes = [f"{remark}: {cell}" for remark, cell in remarks if remark not in self._reported]
         self._reported.update(remark for remark, _ in remarks)
         return replace(batch, notes=(*batch.notes, *notes))
+
+    def _refuse_rows(self, fault: str, rows: int) -> ExampleBatch:
+        """Return a batch with the same fault for each of some rows."""
+        nothing = np.empty((0, *self._readers.settings.shape), np.float32)
+        return ExampleBatch(nothing, faults=(Note(fault, "lasting_fault"),) * rows)
 
     def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
         """Return the windows of one series with their times, and the messages about its rows.

@@ -12,6 +12,7 @@ from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.errors import UsageError
+from edgetrain.inputs.logs import follow
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import use_matrices
@@ -89,6 +90,26 @@ def test_each_series_of_a_long_table_has_its_own_history(forecaster, form):
         text = table.astype({"time": str}).to_json(orient="records", lines=True)
     forecaster.listen(*text.splitlines(keepends=True))
     assert sorted(list_named_forecasts(forecaster.lines), key=lambda one: int(one[0])) == expected
+
+
+def test_too_many_series_are_named_once(forecaster, machine, monkeypatch):
+    monkeypatch.setattr(follow, "MAX_SERIES", 1)
+    forecaster.update(2, series_columns=("meter",))
+    table, expected = make_long_table(16)
+    forecaster.listen(*table.to_csv(index=False).splitlines(keepends=True))
+    assert list_named_forecasts(forecaster.lines) == expected[:5]
+    assert sum("more than 1 series" in message for message in machine.messages) == 1
+
+
+@pytest.mark.parametrize("is_one_piece", [False, True])
+def test_no_forecast_follows_dates_that_show_the_other_order(forecaster, machine, is_one_piece):
+    forecaster.update(2, day_first=False)
+    times = pd.date_range("2016-10-05", periods=72, freq="h").strftime("%d/%m/%Y %H:%M")
+    rows = make_meter(72).assign(time=times).to_csv(index=False).splitlines(keepends=True)
+    answers = forecaster.listen(*(["".join(rows)] if is_one_piece else rows))
+    assert len(answers) == (0 if is_one_piece else 13)
+    (message,) = (one for one in machine.messages if "expected --date-order day-first" in one)
+    assert ("answers so far may have wrong dates" in message) != is_one_piece
 
 
 @pytest.mark.parametrize("year", ["1970", "2099"])

@@ -186,3 +186,35 @@ def test_a_few_rows_on_days_off_are_only_skipped(write):
     settings = generate(folder, ahead="1d")
     assert settings.working_days == WEEKDAYS[:5]
     assert read(folder, settings)
+
+
+FOUR_DAYS = pd.date_range("2016-10-05", periods=96, freq="h")
+
+
+@pytest.mark.parametrize(
+    ("times", "ahead"), [(FOUR_DAYS, "1h"), (pd.date_range("2016-01-01", periods=72, freq="MS"), "1month")]
+)
+def test_a_new_task_does_not_take_dots_for_the_day_first_against_the_rows(write, times, ahead):
+    folder = write([make_log(times.strftime("%m.%d.%Y %H:%M"))] * 2)
+    with pytest.raises(DataFileInvalid, match="regular only with the month first: expected --date-order month-first"):
+        generate(folder, ahead=ahead)
+    assert generate(folder, ahead=ahead, date_order="month-first").day_first is False
+
+
+def test_a_new_task_refuses_logs_whose_orders_differ(write):
+    american = make_log((HOURS + pd.Timedelta(days=15)).strftime("%m/%d/%Y %H:%M"))
+    german = make_log(FOUR_DAYS[:24].strftime("%d.%m.%Y %H:%M"))
+    with pytest.raises(DataFileInvalid, match=r"02\.csv seem to begin with the day, and dates in .*00\.csv with the"):
+        generate(write([american, american, german]), ahead="1h")
+
+
+@pytest.mark.parametrize("files", [1, 4])
+def test_an_import_refuses_a_client_whose_files_show_the_other_order(write, tmp_path, files):
+    settings = generate(write([THERMOMETER]), ahead="1h", window="8h").model_copy(update={"day_first": False})
+    log = make_log(FOUR_DAYS.strftime("%d/%m/%Y %H:%M"))
+    for client in ("anna", "ben"):
+        (tmp_path / client).mkdir()
+        for number, rows in enumerate(np.split(np.arange(96), files)):
+            log.iloc[rows].to_csv(tmp_path / client / f"{number}.csv", index=False)
+    with pytest.raises(DataFileInvalid, match=r"0\.csv, line 2: .* expected --date-order day-first"):
+        read(tmp_path, settings)

@@ -1,16 +1,21 @@
 """The time of a table's rows decides which are the last, and which are copies."""
 
 from datetime import UTC, datetime, timedelta, timezone
+from pathlib import Path
 
 import numpy as np
 import pytest
 
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.shared.data import read_examples
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import InputSpec, SiteData, TensorSpec
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.one_client import make_reader_task
-from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.datasets.tables.row_times import RowClocks
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.columns import Columns, Date, Number
+from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.sdk.data.client_data import import_clients
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC
@@ -122,3 +127,18 @@ def test_a_reading_that_occurs_twice_is_a_copy(tmp_path):
     assert "Copies of other examples, each kept with its original in training or test: 40" in index.notes
     assert "Test examples that do not count, because copies of them train: 4 of 16" in index.notes
     assert not index.has_recurring_inputs
+
+
+@pytest.mark.parametrize("step", [timedelta(hours=1), timedelta(days=1)])
+def test_a_clock_whose_dates_show_the_other_order_does_not_order_the_rows(step):
+    starts = (datetime(2016, month, 5) for month in (10, 11))
+    moments = [start + step * at for start in starts for at in range(timedelta(days=6) // step)]
+    body = "\n".join(["time,load", *(f"{moment:%m.%d.%Y %H:%M},1" for moment in moments)])
+    table = read_table(Path("north.csv"), Reading(), body.encode())
+    remarks = Remarks()
+    assert np.isnan(RowClocks(None, ["load"]).read_times(table, [0], remarks)).all()
+    assert "expected --date-order month-first" in remarks.sentences()[0]
+    with pytest.raises(DataFileInvalid, match="regular only with the month first"):
+        RowClocks(Columns(Date("time", ["weekday"], day_first=True)), ["load"]).read_times(table, [0], remarks)
+    times = RowClocks(Columns(Date("time", ["weekday"], day_first=False)), ["load"]).read_times(table, [0], remarks)
+    assert (np.diff(times) > 0).all()

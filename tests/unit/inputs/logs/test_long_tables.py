@@ -98,7 +98,8 @@ def test_a_stream_names_the_series_that_it_has_no_room_for(tmp_path, monkeypatch
     monkeypatch.setattr(follow, "MAX_SERIES", 3)
     batch = follow.LogStream(FORECAST, InputOrigin("-")).feed(parse(make_table(), tmp_path))
     assert {window["series"] for window in list_windows([batch])} == {"1/milk", "1/tea", "2/milk"}
-    assert "so 2/tea is skipped" in batch.faults[0]
+    assert len(batch.faults) == 30
+    assert "so all after 2/milk are skipped" in batch.faults[0]
 
 
 @pytest.mark.parametrize(
