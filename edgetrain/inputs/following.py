@@ -30,6 +30,9 @@ class Cutter(Protocol):
     A deep copy of a cutter is cheap, and continues independently.
     """
 
+    #: The rows that the next piece should have if they have arrived, because fewer would take more time for each.
+    wanted_rows: int
+
     def feed(self, piece: Any, /) -> ExampleBatch:
         """Add the next piece, and return the examples that it completes.
 

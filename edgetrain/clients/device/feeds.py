@@ -156,10 +156,10 @@ class CameraUrl:
         )
 
 
-def next_piece(stream: io.BufferedIOBase) -> bytes | None:
-    """Return what a pipe has, which is empty at its end; None if it stays silent for a moment."""
+def next_piece(stream: io.BufferedIOBase, seconds: float | None = None) -> bytes | None:
+    """Return what a pipe has, which is empty at its end; None if it stays silent for `seconds`, or for a moment."""
     try:
-        is_ready = bool(select.select([stream], [], [], PIPE_SECONDS)[0])
+        is_ready = bool(select.select([stream], [], [], seconds or PIPE_SECONDS)[0])
     except io.UnsupportedOperation:  # it is in memory
         is_ready = True
     return stream.read1(PIECE_BYTES) if is_ready else None

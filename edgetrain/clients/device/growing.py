@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from edgetrain.clients.device.answered import Progress
-from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.inputs import Input, Notice
 from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes, is_forecaster
@@ -109,7 +108,7 @@ class GrowingFile:
                 self._begin()
                 file.seek(0)
             was_read = self._offset > 0
-            while piece := self._take(file, PIECE_BYTES):
+            while piece := self._take(file, self._reader.piece_bytes):
                 self.has_grown = self.has_grown or was_read
                 yield from self._reader.read(predictor, piece)
                 # The generator resumes only after the caller has answered the piece, so it may now be recorded.
@@ -139,7 +138,7 @@ class GrowingFile:
 
     def _continue(self, predictor: Predictor, file: BinaryIO, before: Progress) -> None:
         """Pass over what an earlier start has answered, if the file still begins with it."""
-        while piece := self._take(file, min(PIECE_BYTES, max(before.offset - self._offset, 0))):
+        while piece := self._take(file, min(self._reader.piece_bytes, max(before.offset - self._offset, 0))):
             self._reader.skip(predictor, piece)
         if self.progress.digest != before.digest:
             self._begin()

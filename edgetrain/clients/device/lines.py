@@ -24,6 +24,7 @@ from typing import Final, Literal
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.inputs import Chunk, Input, Instances, Notice, Part
 from edgetrain.clients.device.recordings import Cutting, find_follower, find_form, is_forecaster
 from edgetrain.clients.device.records import Line, Records
@@ -48,6 +49,8 @@ NOT_UTF8: Final = re.compile("[\udc80-\udcff]")
 MARK_BYTES: Final = 4
 #: The most keys of a log in JSON Lines that are remembered.
 MAX_KEYS: Final = 4 * limits.MAX_LOG_CHANNELS
+#: The largest piece that is asked for.
+MAX_PIECE_BYTES: Final = 8 * limits.MIB
 
 
 def parse_instance(
@@ -103,6 +106,13 @@ class Lines:
         self._flushed: Line | None = None
         #: A missing value for each key that the JSON lines of a log have had.
         self._gaps: dict[str, object] = {}
+        #: The mean length of the latest lines.
+        self._line_length = 0
+
+    @property
+    def piece_bytes(self) -> int:
+        """Return the size that the next piece should have if that much has arrived."""
+        return min(max(PIECE_BYTES, self.cutting.wanted_rows * self._line_length), MAX_PIECE_BYTES)
 
     @property
     def waiting(self) -> int | None:
@@ -208,6 +218,8 @@ class Lines:
 
     def _cut(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Part]:
         """Yield the lines' instances, or their windows for a version that takes those."""
+        if lines:
+            self._line_length = sum(len(line) + 1 for _, line in lines) // len(lines)
         for part in self._parse(predictor, lines, is_last=is_last):
             if isinstance(part, Instances) and isinstance(part.inputs, Table) and find_follower(predictor) is not None:
                 yield from self.cutting.cut(predictor, part.inputs)

@@ -19,6 +19,7 @@ from weakref import WeakKeyDictionary
 
 import numpy as np
 
+from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.inputs import Chunk, Input, Instances, Notice, Part
 from edgetrain.clients.device.refusals import Refusal
 from edgetrain.common.text.names import plain
@@ -104,6 +105,11 @@ class Cutting:
         """Whether it has had input, but has given no window."""
         return self._cutter is not None and not self._count and not self._early
 
+    @property
+    def wanted_rows(self) -> int:
+        """See `Cutter`."""
+        return 0 if self._cutter is None else self._cutter.wanted_rows
+
     def cut(self, predictor: Predictor, piece: bytes | Table) -> list[Part]:
         """Return the windows that a piece completes, and what is wrong with it."""
         self.is_waiting = True
@@ -178,6 +184,7 @@ class BinaryRecording:
 
     #: It has no unfinished line.
     waiting = None
+    piece_bytes = PIECE_BYTES
 
     def __init__(self, origin: InputOrigin) -> None:
         self.cutting = Cutting(origin)

@@ -8,6 +8,7 @@ A *mark* is the first bytes by which a format is recognised.
 
 import io
 import math
+import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Final
@@ -17,7 +18,7 @@ from edgetrain.clients.device import video
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import HttpCamera, PipedCamera
 from edgetrain.clients.device.disk import Disk
-from edgetrain.clients.device.feeds import CameraUrl, next_piece
+from edgetrain.clients.device.feeds import PIECE_BYTES, CameraUrl, next_piece
 from edgetrain.clients.device.folders import ENDINGS, IMAGE_ENDINGS, Files
 from edgetrain.clients.device.frames import Frames
 from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
@@ -40,6 +41,9 @@ PART_MARKS: Final = (b"--", b"\r\n--")
 #: a piece of one row costs nearly as much as one of a hundred.
 FEW_BYTES = 4096
 GATHER_SECONDS = 0.1
+#: A writer that has been held up by a full pipe gets this long to continue, and this long to fill a large piece.
+REFILL_SECONDS: Final = 0.05
+MAX_FILL_SECONDS: Final = 1.0
 
 
 class StandardInput(Source):
@@ -66,12 +70,24 @@ class StandardInput(Source):
         while not self.has_ended and ((piece := next_piece(self._stream)) is not None or is_last):
             if piece is not None:
                 self.has_ended = not piece
-                yield from self._parts(predictor, piece)
+                yield from self._parts(predictor, self._fill(piece))
                 # The cutting is waiting if rows of a log have arrived since it was last flushed.
                 is_log = isinstance(self._reader, Lines) and self._reader.cutting.is_waiting
                 self.pause = GATHER_SECONDS if is_log and len(piece) < FEW_BYTES else 0.0
                 if not is_last:  # the caller may want to stop, even if the bytes complete nothing
                     return
+
+    def _fill(self, first: bytes) -> bytes:
+        """Return a piece with the bytes that follow it at once, if the reader wants more than a pipe holds."""
+        if len(first) < FEW_BYTES:
+            return first
+        piece = bytearray(first)
+        deadline = time.monotonic() + MAX_FILL_SECONDS
+        while len(piece) + PIECE_BYTES <= self._reader.piece_bytes and time.monotonic() < deadline:
+            if not (further := next_piece(self._stream, REFILL_SECONDS)):
+                break
+            piece += further
+        return bytes(piece)
 
     def _parts(self, predictor: Predictor, piece: bytes) -> Iterator[Input]:
         """Yield the input in one piece of bytes. The first bytes decide between images, a recording and text."""

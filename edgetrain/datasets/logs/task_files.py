@@ -171,6 +171,8 @@ def _format_settings(settings: Windows) -> str:
     }
     # What is switched off is left out, unless the default would switch it on.
     stated = {"time_column", "version" if settings.is_forecast else "label_at"}
+    if settings.day_first is not None:
+        stated.add("day_first")
     given = {
         name: value
         for name, value in settings.model_dump(mode="json").items()

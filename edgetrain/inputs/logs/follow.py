@@ -17,6 +17,7 @@ The resulting `ExampleBatch` has three kinds of messages: `faults` for invalid r
 costs windows, and `notes` for the rest.
 """
 
+import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -65,6 +66,11 @@ MAX_LATE_ROWS: Final = 10
 MAX_RESTARTS: Final = 2
 #: The most series of one stream whose latest rows are kept.
 MAX_SERIES: Final = 10_000
+#: Each series in a piece costs as much as some dozen rows, so a piece should have this many rows of each.
+SERIES_ROWS: Final = 256
+#: The most rows that are wanted in a piece, and the most numbers in their windows. Both bound the memory.
+MAX_WANTED_ROWS: Final = 2**17
+MAX_WANTED_NUMBERS: Final = 2**24
 
 
 class LogStream:
@@ -76,6 +82,7 @@ class LogStream:
         self._readers = SeriesReaders(settings, *self._options)
         self._evidence = DateEvidence.from_settings(settings)
         self._has_answered = False
+        self.wanted_rows = 0
         #: The irregularities that have occurred in any series, and the remarks on the order of dates.
         self._reported = set[str]()
         self._losses = _list_losses(settings)
@@ -109,6 +116,8 @@ class LogStream:
             batches.append(self._make_batch(series, [*outcomes, preview], reader.counts - before, place))
             if len(preview):
                 self._previewed[series] = float(preview.ends[-1])
+        max_rows = min(MAX_WANTED_ROWS, MAX_WANTED_NUMBERS * settings.answer_hop // math.prod(settings.shape))
+        self.wanted_rows = min(SERIES_ROWS * len(batches), max_rows)
         if skipped:
             fault = (
                 f"{self._where} has more than {MAX_SERIES:,} series, so all after {[*self._readers][-1]} are skipped: "
