@@ -5,6 +5,7 @@ The device then answers the table as a file and from a pipe. Its forecasts have 
 """
 
 import argparse
+import io
 import json
 import os
 import shlex
@@ -56,23 +57,22 @@ def roll_out(task: str) -> None:
     run(f"models rollout {task} 1 --yes")
 
 
-def read_forecasts(output: str) -> pd.DataFrame:
-    """Return the answers in lines of JSON, by series, and within each in the order in which they came."""
-    answers = pd.DataFrame(map(json.loads, output.splitlines()))
+def sort_by_series(answers: pd.DataFrame) -> pd.DataFrame:
+    """Return the answers by series, and within each in the order in which they came."""
     return answers.sort_values("series", kind="stable", ignore_index=True)
 
 
 def compare(task: str, series: int) -> dict[str, object]:
     """Return the processor seconds of `predict`, and those of the device as multiples of them."""
     write_table(table := Path("many.csv"), task, series, TASKS[task][2])
-    output, seconds = run(f"predict {task} {table} --json")
-    expected = read_forecasts(output)
+    output, seconds = run(f"predict {task} {table}")
+    expected = sort_by_series(pd.read_csv(io.StringIO(output)))
     figures: dict[str, object] = {"task": task, "answers": len(expected), "predict_seconds": round(seconds, 1)}
     device = f"device run --task {task} --folder {task}_device --once --input"
     for name, source, piped in (("file_ratio", table, b""), ("pipe_ratio", "-", table.read_bytes())):
         output, spent = run(f"{device} {source}", piped)
-        shared = expected.columns.drop("file", errors="ignore")
-        pd.testing.assert_frame_equal(read_forecasts(output)[shared], expected[shared], rtol=1e-4)
+        answers = pd.DataFrame(line | line["values"] for line in map(json.loads, output.splitlines()))
+        pd.testing.assert_frame_equal(sort_by_series(answers)[expected.columns], expected, rtol=1e-4)
         figures[name] = round(spent / seconds, 2)
     return figures
 

@@ -28,6 +28,8 @@ class SoundStream:
     open file.
     """
 
+    wanted_rows = 0
+
     def __init__(self, settings: Sound, where: str) -> None:
         self._wav = WavStream(where)
         self._cutter = SoundCutter(settings.window, settings.hop)

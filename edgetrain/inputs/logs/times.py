@@ -13,6 +13,7 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
+from functools import lru_cache
 from typing import Final, Literal, Self
 
 import numpy as np
@@ -25,6 +26,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.clocks import NAME, are_unix_times
 from edgetrain.inputs.tables.dates import START, choose_zone, has_only_time, parse_moment, parse_zone
+from edgetrain.inputs.tables.iso_times import read_iso_seconds
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import DateRule, read_seconds
 
@@ -38,6 +40,11 @@ FIRST_STEPS: Final = 7
 PLAUSIBLE: Final = 30
 #: The units among which `choose_unit` guesses.
 USUAL_UNITS: Final[tuple[TimeUnit, ...]] = ("s", "ms", "us", "ns", "d")
+#: The series of a long table mostly have the same times. So this many written times are remembered, and the seconds of
+#: a few short columns.
+REMEMBERED_TIMES: Final = 4096
+REMEMBERED_COLUMNS: Final = 4
+MAX_REMEMBERED_ROWS: Final = 512
 
 
 @dataclass(frozen=True)
@@ -84,6 +91,10 @@ class Notation:
         """
         if self.form == "minutes":
             return np.array([_read_minutes(table, row, place, cell) for row, cell in enumerate(table.columns[place])])
+        column = table.columns[place]
+        is_remembered = len(column) <= MAX_REMEMBERED_ROWS and column.dtype.kind == "T" and not table.missing
+        if is_remembered and (seconds := _read_iso_texts(tuple(column.tolist()), self.zone)) is not None:
+            return seconds.copy()
         return read_seconds(table, place, DateRule(day_first, self.zone, needs_day=self.form == "date", alone=alone))
 
     def has_dates(self, times: Array) -> bool:
@@ -96,13 +107,7 @@ class Notation:
             # A microsecond is the sixth decimal of a second, and a longer unit needs a further decimal for each power
             # of ten.
             return round(float(seconds) / SECONDS[unit], 6 + math.ceil(math.log10(SECONDS[unit])))
-        # A time beyond the year 9999 would overflow.
-        moment = START + min(timedelta(seconds=seconds), datetime.max - START)
-        if (offset := parse_zone(self.zone)) is not None:
-            moment = moment.replace(tzinfo=timezone(timedelta(seconds=offset)))
-        text = moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
-        # A notation without a date, or without hours, drops that part from the beginning.
-        return text[{"date": 0, "time": len("2000-01-01T"), "minutes": len("2000-01-01T00:")}[self.form] :]
+        return _format_text(self, seconds)
 
 
 def list_named_clocks(table: Table, taken: Collection[str]) -> list[int]:
@@ -140,3 +145,19 @@ def _read_minutes(table: Table, row: int, place: int, cell: Cell) -> float:
     if is_gap(cell, table.missing):
         return math.nan
     raise DataFileInvalid(f"{table.cell(row, place)}: expected minutes and seconds, as in the first row")
+
+
+@lru_cache(REMEMBERED_TIMES)
+def _format_text(notation: Notation, seconds: float) -> str:
+    # A time beyond the year 9999 would overflow.
+    moment = START + min(timedelta(seconds=seconds), datetime.max - START)
+    if (offset := parse_zone(notation.zone)) is not None:
+        moment = moment.replace(tzinfo=timezone(timedelta(seconds=offset)))
+    text = moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
+    # A notation without a date, or without hours, drops that part from the beginning.
+    return text[{"date": 0, "time": len("2000-01-01T"), "minutes": len("2000-01-01T00:")}[notation.form] :]
+
+
+@lru_cache(REMEMBERED_COLUMNS)
+def _read_iso_texts(texts: tuple[str, ...], zone: str | None) -> Array | None:
+    return read_iso_seconds(np.array(texts, np.dtypes.StringDType()), zone)
