@@ -185,7 +185,7 @@ class Records:
 
 def _split_row(lines: Sequence[Line], separator: str) -> tuple[list[str], int]:
     """Return the cells of the first row, and how many lines it has: more than there are if its quote is open."""
-    if '"' not in lines[0][1]:  # this is four times as fast
+    if '"' not in lines[0][1]:  # the usual row, which needs no search for its end
         return next(split_cells([f"{lines[0][1]}\n"], separator)), 1
     # The added empty line is consumed only if the quote is still open after the last real one.
     count, cells = next(split_rows(chain((f"{line}\n" for _, line in lines), ["\n"]), separator))

@@ -130,7 +130,7 @@ class LogStream:
     def finish(self) -> ExampleBatch:
         """Return the last windows."""
         batches = []
-        for series in self._readers:
+        for series in self._readers.list_waiting():
             reader = self._readers.open(series)
             before = reader.counts
             cut = reader.finish()

@@ -83,6 +83,12 @@ class LogReader:
         """The lines of the first few rows that each remark is about. Only `read` records them."""
         return self._parser.places
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether `finish` may give further windows or remarks."""
+        held = self._strays.waiting
+        return not self._settings.is_forecast or self._parser.is_waiting or bool(held and len(held[0]))
+
     def continue_with(self, settings: Windows) -> None:
         """Cut further rows with other settings.
 
@@ -104,7 +110,7 @@ class LogReader:
             DataFileInvalid: a column is missing, or a cell is invalid.
                 None of the rows was then taken, and the log can go on.
         """
-        return self._cut(table, *self._strays.feed(*self._parser.parse_piece(table)))
+        return Cut.join([Cut.collect(self._settings, ()), *self.feed_in_batches(table)])
 
     def preview(self) -> Cut:
         """Return a forecast's window for the row that `StrayFilter` holds back until the next row confirms its time.
@@ -166,6 +172,8 @@ class LogReader:
 
     def format_spans(self, cut: Cut) -> tuple[Span, ...]:
         """Return the times of each window as the log writes them."""
+        if not len(cut):
+            return ()
         settings = self._settings
         dates = self._parser.dates
         # A span has a start, an end, and for a forecast the time that it is for. `dates` exists only for a forecast

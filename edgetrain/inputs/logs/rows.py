@@ -115,6 +115,11 @@ class RowParser:
         self._waiting = []
 
     @property
+    def is_waiting(self) -> bool:
+        """Whether rows wait for the unit of their times."""
+        return bool(self._waiting)
+
+    @property
     def sensors(self) -> Sensors:
         """The task's sensors."""
         return Sensors.from_settings(self.settings, self._time_column)

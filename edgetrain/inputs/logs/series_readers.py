@@ -62,9 +62,14 @@ class SeriesReaders:
         if series not in self._readers:
             self._readers[series] = LogReader(self.settings, self._rate, self._time_column)
         elif series not in self._unshared:
-            self._readers[series] = deepcopy(self._readers[series])
+            # The settings are frozen, and the second argument says that they are their own copy.
+            self._readers[series] = deepcopy(self._readers[series], {id(self.settings): self.settings})
         self._unshared.add(series)
         return self._readers[series]
+
+    def list_waiting(self) -> list[str | None]:
+        """Return the series whose readers hold rows back."""
+        return [series for series, reader in self._readers.items() if reader.is_waiting]
 
     def continue_with(self, settings: Windows) -> None:
         """Cut further rows of all series with other settings."""

@@ -7,6 +7,7 @@ import pytest
 
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.running import Pauses, Runner
@@ -90,6 +91,23 @@ def test_each_series_of_a_long_table_has_its_own_history(forecaster, form):
         text = table.astype({"time": str}).to_json(orient="records", lines=True)
     forecaster.listen(*text.splitlines(keepends=True))
     assert sorted(list_named_forecasts(forecaster.lines), key=lambda one: int(one[0])) == expected
+
+
+@pytest.mark.parametrize("is_piped", [False, True])
+def test_many_series_are_read_in_few_pieces(forecaster, log, monkeypatch, is_piped):
+    forecaster.update(2, series_columns=("meter",))
+    table = pd.concat(METER.assign(meter=f"{name:0200}") for name in range(100)).sort_values("time", kind="stable")
+    log.write_text(text := table.to_csv(index=False))
+    pieces = []
+    feed = follow.LogStream.feed
+    monkeypatch.setattr(follow.LogStream, "feed", lambda self, rows: pieces.append(len(rows)) or feed(self, rows))
+    if is_piped:
+        forecaster.listen(*(text[at : at + PIECE_BYTES] for at in range(0, len(text), PIECE_BYTES)))
+    else:
+        forecaster.answer(Files(log, is_watched=False))
+    assert (len(pieces), sum(pieces), len(text) // PIECE_BYTES) == (2, 2000, 6)
+    answers = sorted(list_named_forecasts(forecaster.lines), key=lambda one: one[0])
+    assert [answer for _, answer in answers] == EXPECTED * 100
 
 
 def test_too_many_series_are_named_once(forecaster, machine, monkeypatch):
