@@ -200,7 +200,7 @@ def test_a_house_at_latitude_0_gets_its_note_at_every_entrance(
     result = deployment.federate("houses", rounds=2).wait()
     deployment.models.promote("houses")
     deployment.models.rollout("houses", 1)
-    remark = "lat is far outside the training data (about 47.2 to 47.9)"
+    remark = "lat is far outside the training data (about 47.2 to 47.9 in a sample)"
     for found in (result.predict(file), deployment.predict("houses", file), deployment.models.predict("houses", file)):
         assert found.notes == (f"{remark}: {file}, line 3",)
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "text/csv"}

@@ -189,7 +189,7 @@ describe("the service", () => {
   });
 
   test("its notes on outliers are joined, with rows of the whole input", async () => {
-    const remark = "A is far outside the training data (about 1 to 2)";
+    const remark = "A is far outside the training data (about 1 to 2 in a sample)";
     const notes = [[], [`${remark}: instances, row 1`], [`${remark}: instances, row 0 and 1 more`]];
     const reply = (rows: unknown[]) =>
       Response.json({ predictions: rows.map(() => ({ values: { y: 1 } })), notes: notes.shift() });

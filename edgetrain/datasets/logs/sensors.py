@@ -31,6 +31,7 @@ from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import are_unix_times
+from edgetrain.inputs.tables.dates import day_orders
 from edgetrain.inputs.tables.table import Table
 
 #: The value of `--sensors` for logs that are not joined.
@@ -178,7 +179,9 @@ def _measure_dates(head: Table) -> tuple[float, float]:
         return np.nan, np.nan
     times = head.numbers(place).values
     if notation.form == "date":
-        times = notation.read_seconds(head, place, day_first=True, alone=False)
+        # The first rows may not show the order of day and month. Either one tells whether two files overlap.
+        day_first = False not in day_orders(head.columns[place])
+        times = notation.read_seconds(head, place, day_first, alone=False)
     elif not are_unix_times(times):
         return np.nan, np.nan
     return np.nanmin(times), np.nanmax(times)

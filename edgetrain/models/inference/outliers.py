@@ -107,7 +107,8 @@ def build_fence(
             mean = low + margin
             deviation = margin / 2 or 1
         reach = limits.OUTLIER_DEVIATIONS * deviation
-        remark += f" the training data (about {_format_range(known)}{advice})"
+        # The reference usually has only the test examples, and the training data may reach further.
+        remark += f" the training data (about {_format_range(known)} in a sample{advice})"
         return Fence(min(mean - reach, low - margin), max(mean + reach, high + margin), remark)
     if deviation is None:
         return Fence()

@@ -149,7 +149,7 @@ function buildFence(
     const [centre, reach] = [deviation === null ? low + margin : mean, DEVIATIONS * (deviation ?? (margin / 2 || 1))];
     const wide = { least: Math.min(centre - reach, low - margin), most: Math.max(centre + reach, high + margin) };
     const { least, most, advice = "" }: Bounds = isLog ? narrowForLogs(wide, name, mean, deviation, known) : wide;
-    return enclose(least, most, `about ${formatRange(known)}${advice}`);
+    return enclose(least, most, `about ${formatRange(known)} in a sample${advice}`);
   }
   if (deviation === null) {
     return () => null;

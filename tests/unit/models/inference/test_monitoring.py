@@ -67,7 +67,7 @@ def tabulate(counts):
 
 def test_a_note_names_column_range_first_row_and_number(load):
     answers = ask(load(describe_table(HOUSES), make_houses()), "lat,shore,lot\n47.5,0,99\n0,1,99\n90,0,99\n")
-    assert answers.reply()["notes"] == [f"lat {FAR} (about 47.1 to 47.8): the body, line 3 and 1 more"]
+    assert answers.reply()["notes"] == [f"lat {FAR} (about 47.1 to 47.8 in a sample): the body, line 3 and 1 more"]
 
 
 @pytest.mark.parametrize(
@@ -92,7 +92,7 @@ def test_a_note_ignores_the_extremes_in_an_earlier_reference(load, tmp_path):
     earlier = reference.model_copy(update={"ranges": {"lot": (80, 280)}})
     (tmp_path / "model" / keys.REFERENCE_FILE).write_text(earlier.model_dump_json())
     answers = ask(Predictor(tmp_path / "model"), "lat,shore,lot\n47.5,0,200\n")
-    assert answers.notes == (f"lot {FAR} (about 80 to 120): the body, line 2",)
+    assert answers.notes == (f"lot {FAR} (about 80 to 120 in a sample): the body, line 2",)
 
 
 def test_without_a_reference_only_stated_deviations_give_notes(load):
@@ -111,7 +111,7 @@ def test_files_and_batches_share_one_note(load, tmp_path):
     for file in files:
         file.write_text("lat,shore,lot\n47.5,0,99\n0,0,99\n")
     assert predict(tmp_path / "model", files).notes == (
-        f"lat {FAR} (about 47.1 to 47.8): {files[0]}, line 3 and 1 more",
+        f"lat {FAR} (about 47.1 to 47.8 in a sample): {files[0]}, line 3 and 1 more",
     )
     joined = join_answers([ask(predictor, "lat,shore,lot,id\n0,0,99,1\n")] * 3)
     assert [note.rpartition(": ")[2] for note in joined.notes] == ["the body", "the body, line 2 and 2 more"]
