@@ -73,27 +73,23 @@ class RowClocks:
         self._names[client] = chosen or [names[place] for place in places]
         return places
 
+    def check_input(self, table: Table, places: Sequence[int], remarks: Remarks) -> None:
+        """Raise `DataFileInvalid` if the clock is an input whose dates contradict the task's order of day and month."""
+        if places and (column := self._dates.get(plain(table.names[places[0]]))) is not None:
+            _check_order(column.day_first, table, places, remarks)
+
     def read_times(self, table: Table, places: Sequence[int], remarks: Remarks) -> Array:
         """Return a number for each row that grows with its time, or NaN if that is unknown.
 
         `places` is the result of `find_places`. The columns go from the coarsest to the finest, such as a date and a
         time of day.
-
-        Raises:
-            DataFileInvalid: the clock is an input, and its dates contradict the order of day and month.
         """
         unknown = np.full(len(table), np.nan)
         if not places:
             return unknown
-        column = self._dates.get(plain(table.names[places[0]]))
-        evidence = DateEvidence(None if column is None else column.day_first)
-        evidence.add(table, places)
-        # The model would learn from the wrong dates of an input, so this error is not caught.
-        if column is not None:
-            evidence.check()
         try:
-            for remark, cell in evidence.check():
-                remarks.name(remark, cell)
+            if plain(table.names[places[0]]) not in self._dates:
+                _check_order(None, table, places, remarks)
             joined, own_places = _expand_periods(table, places)
             first, *finer = (self._read_column(joined, place) for place in own_places)
         except DataFileInvalid as error:  # the column is no input, so the table can be used without it
@@ -133,6 +129,14 @@ class RowClocks:
         day_first = self._dates[name].day_first if name in self._dates else None
         # With `alone=False`, the column's other dates may show whether the day or the month comes first.
         return SECONDS_BEFORE_2000 + notation.read_seconds(quiet, place, day_first, alone=False)
+
+
+def _check_order(day_first: bool | None, table: Table, places: Sequence[int], remarks: Remarks) -> None:
+    """Add the remark of `DateEvidence.check` for a table's clock, or raise as that does."""
+    evidence = DateEvidence(day_first)
+    evidence.add(table, places)
+    for remark, cell in evidence.check():
+        remarks.name(remark, cell)
 
 
 def _expand_periods(table: Table, places: Sequence[int]) -> tuple[Table, Sequence[int]]:

@@ -259,6 +259,7 @@ class TableSource(ClientSource):
         """Add a table's readings to the findings, and return their times."""
         table = encoded.table
         places = findings.clocks.find_places(client, table, encoded.client_place)
+        findings.clocks.check_input(table, places, findings.remarks)
         # An import also uses the times to tell copies from new readings.
         if places and self._tables.options.owner is None:
             findings.recurrences.add_rows(*examples[:2], [table.columns[place] for place in places])

@@ -139,6 +139,6 @@ def test_a_clock_whose_dates_show_the_other_order_does_not_order_the_rows(step):
     assert np.isnan(RowClocks(None, ["load"]).read_times(table, [0], remarks)).all()
     assert "expected --date-order month-first" in remarks.sentences()[0]
     with pytest.raises(DataFileInvalid, match="regular only with the month first"):
-        RowClocks(Columns(Date("time", ["weekday"], day_first=True)), ["load"]).read_times(table, [0], remarks)
+        RowClocks(Columns(Date("time", ["weekday"], day_first=True)), ["load"]).check_input(table, [0], remarks)
     times = RowClocks(Columns(Date("time", ["weekday"], day_first=False)), ["load"]).read_times(table, [0], remarks)
     assert (np.diff(times) > 0).all()
