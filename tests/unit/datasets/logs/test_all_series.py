@@ -218,3 +218,12 @@ def test_an_import_refuses_a_client_whose_files_show_the_other_order(write, tmp_
             log.iloc[rows].to_csv(tmp_path / client / f"{number}.csv", index=False)
     with pytest.raises(DataFileInvalid, match=r"0\.csv, line 2: .* expected --date-order day-first"):
         read(tmp_path, settings)
+
+
+def test_a_task_records_that_the_files_of_its_clients_have_the_month_first(tmp_path):
+    for client in ("anna", "ben"):
+        (tmp_path / client).mkdir()
+        for days in (15, 45):
+            log = make_log((HOURS + pd.Timedelta(days=days)).strftime("%m/%d/%Y %H:%M"))
+            log.to_csv(tmp_path / client / f"{days}.csv", index=False)
+    assert generate(tmp_path, ahead="1h").day_first is False
