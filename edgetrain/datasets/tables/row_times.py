@@ -19,6 +19,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import ClockColumns, find_table_clock
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.short_dates import expand_short_dates
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct
@@ -72,6 +73,11 @@ class RowClocks:
         self._names[client] = chosen or [names[place] for place in places]
         return places
 
+    def check_input(self, table: Table, places: Sequence[int], remarks: Remarks) -> None:
+        """Raise `DataFileInvalid` if the clock is an input whose dates contradict the task's order of day and month."""
+        if places and (column := self._dates.get(plain(table.names[places[0]]))) is not None:
+            _check_order(column.day_first, table, places, remarks)
+
     def read_times(self, table: Table, places: Sequence[int], remarks: Remarks) -> Array:
         """Return a number for each row that grows with its time, or NaN if that is unknown.
 
@@ -82,6 +88,8 @@ class RowClocks:
         if not places:
             return unknown
         try:
+            if plain(table.names[places[0]]) not in self._dates:
+                _check_order(None, table, places, remarks)
             joined, own_places = _expand_periods(table, places)
             first, *finer = (self._read_column(joined, place) for place in own_places)
         except DataFileInvalid as error:  # the column is no input, so the table can be used without it
@@ -121,6 +129,14 @@ class RowClocks:
         day_first = self._dates[name].day_first if name in self._dates else None
         # With `alone=False`, the column's other dates may show whether the day or the month comes first.
         return SECONDS_BEFORE_2000 + notation.read_seconds(quiet, place, day_first, alone=False)
+
+
+def _check_order(day_first: bool | None, table: Table, places: Sequence[int], remarks: Remarks) -> None:
+    """Add the remark of `DateEvidence.check` for a table's clock, or raise as that does."""
+    evidence = DateEvidence(day_first)
+    evidence.add(table, places)
+    for remark, cell in evidence.check():
+        remarks.name(remark, cell)
 
 
 def _expand_periods(table: Table, places: Sequence[int]) -> tuple[Table, Sequence[int]]:

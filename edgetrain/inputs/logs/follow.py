@@ -18,6 +18,7 @@ costs windows, and `notes` for the rest.
 """
 
 import io
+import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -33,6 +34,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.logs.cutter import EMPTY, GAPS, INCOMPLETE, Cut
+from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
@@ -52,6 +54,7 @@ from edgetrain.inputs.tables.headers import number_columns
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, make_tag
+from edgetrain.notes import Note
 
 #: The irregularities that cost windows: a gap in time, a clock that jumps back, a stray, an isolated row at either end,
 #: a running total that dips, a row without a time, and one without readings. `_list_losses` adds missing channels.
@@ -65,6 +68,11 @@ MAX_LATE_ROWS: Final = 10
 MAX_RESTARTS: Final = 2
 #: The most series of one stream whose latest rows are kept.
 MAX_SERIES: Final = 10_000
+#: Each series in a piece costs as much as some dozen rows, so a piece should have this many rows of each.
+SERIES_ROWS: Final = 256
+#: The most rows that are wanted in a piece, and the most numbers in their windows. Both bound the memory.
+MAX_WANTED_ROWS: Final = 2**17
+MAX_WANTED_NUMBERS: Final = 2**24
 
 
 class LogStream:
@@ -72,8 +80,12 @@ class LogStream:
 
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
         self._where = origin.where
-        self._readers = SeriesReaders(settings, *_parse_options(origin))
-        #: The irregularities that have occurred in any series.
+        self._options = _parse_options(origin)
+        self._readers = SeriesReaders(settings, *self._options)
+        self._evidence = DateEvidence.from_settings(settings)
+        self._has_answered = False
+        self.wanted_rows = 0
+        #: The irregularities that have occurred in any series, and the remarks on the order of dates.
         self._reported = set[str]()
         self._losses = _list_losses(settings)
         #: For some series, the end of the window that was answered before the next row could confirm its time.
@@ -84,18 +96,17 @@ class LogStream:
     def continue_with(self, settings: Windows) -> None:
         """Cut the windows of another model from the next row on."""
         self._readers.continue_with(settings)
+        self._evidence = self._evidence.continue_with(settings)
         self._losses.update(_list_losses(settings))
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
+        settings = self._readers.settings
         batches = []
-        for series, log in split_series(table, self._readers.settings.series_columns):
+        skipped = 0
+        for series, log in split_series(table, settings.series_columns):
             if series not in self._readers and len(self._readers) >= MAX_SERIES:
-                fault = (
-                    f"{self._where} has more than {MAX_SERIES:,} series, so {series} is skipped: "
-                    "divide it into several inputs"
-                )
-                batches.append(ExampleBatch(np.empty((0, *self._readers.settings.shape), np.float32), faults=(fault,)))
+                skipped += len(log)
                 continue
             reader = self._readers.open(series)
             # `counts` is a copy, so the difference after feeding has what these rows have added.
@@ -107,17 +118,47 @@ class LogStream:
             batches.append(self._make_batch(series, [*outcomes, preview], reader.counts - before, place))
             if len(preview):
                 self._previewed[series] = float(preview.ends[-1])
-        return self._join_batches(batches)
+        max_rows = min(MAX_WANTED_ROWS, MAX_WANTED_NUMBERS * settings.answer_hop // math.prod(settings.shape))
+        self.wanted_rows = min(SERIES_ROWS * len(batches), max_rows)
+        if skipped:
+            fault = (
+                f"{self._where} has more than {MAX_SERIES:,} series, so all after {[*self._readers][-1]} are skipped: "
+                "divide it into several inputs"
+            )
+            batches.append(self._refuse_rows(fault, skipped))
+        self._evidence.add(table, RowParser(settings, Counter(), *self._options).find_clock_columns(table))
+        return self._check_dates(self._join_batches(batches), len(table))
 
     def finish(self) -> ExampleBatch:
         """Return the last windows."""
         batches = []
-        for series in self._readers:
+        for series in self._readers.list_waiting():
             reader = self._readers.open(series)
             before = reader.counts
             cut = reader.finish()
             batches.append(self._make_batch(series, [cut], reader.counts - before, "at its end"))
-        return self._join_batches(batches)
+        batch = self._join_batches(batches)
+        return self._check_dates(batch, len(batch.x))
+
+    def _check_dates(self, batch: ExampleBatch, rows: int) -> ExampleBatch:
+        """Return a batch, or a fault for each of its `rows` while the dates contradict the order of day and month.
+
+        The readers have taken the rows nevertheless, so the log continues if a later date proves the order right.
+        """
+        try:
+            remarks = self._evidence.check()
+        except DataFileInvalid as error:
+            earlier = ". The answers so far may have wrong dates" if self._has_answered else ""
+            return self._refuse_rows(f"{error}{earlier}", rows)
+        self._has_answered |= bool(len(batch.x))
+        notes = [f"{remark}: {cell}" for remark, cell in remarks if remark not in self._reported]
+        self._reported.update(remark for remark, _ in remarks)
+        return replace(batch, notes=(*batch.notes, *notes))
+
+    def _refuse_rows(self, fault: str, rows: int) -> ExampleBatch:
+        """Return a batch with the same fault for each of some rows."""
+        nothing = np.empty((0, *self._readers.settings.shape), np.float32)
+        return ExampleBatch(nothing, faults=(Note(fault, "lasting_fault"),) * rows)
 
     def _make_batch(self, series: str | None, outcomes: list[Cut | str], new: Counter[str], place: str) -> ExampleBatch:
         """Return the windows of one series with their times, and the messages about its rows.
