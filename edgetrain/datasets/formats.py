@@ -8,10 +8,13 @@ gives their path. A *kind of input* is what a model takes, such as rows, logs or
 format, which `detect_format` in `options.py` then finds out. `options.given()` lists the options that are set.
 """
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from edgetrain.common.options import flag
+from edgetrain.common.options import flag, list_texts
+from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import TEST_OPTIONS
+from edgetrain.common.text.option_words import option
 from edgetrain.datasets.option_fields import OptionFields
 from edgetrain.errors import UsageError
 
@@ -111,3 +114,17 @@ def check_kind_options(options: OptionFields, kind: "InputKind", format_name: st
                     raise UsageError(f"{purpose}: expected {' or '.join(map(flag, other_kind.chosen_by))}, too")
                 raise UsageError(f"{purpose}, which task {task.name} does not take. {advise_generating(task)}")
         raise UsageError(f"{flag(name)} has no effect on {file_format.contents}: leave it out")
+    check_one_label(kind, list_texts(options.label_column), options.learn)
+
+
+def check_one_label(kind: "InputKind", label_columns: Sequence[str], learn: str | None = None) -> None:
+    """Raise `UsageError` for several label columns or for tags, unless the examples are rows of tables."""
+    if kind.name == "tables":
+        return
+    if len(label_columns) > 1:
+        raise UsageError(
+            f"{option('label_column')} names {listed(label_columns)}, but only rows of a table can have several label "
+            f"columns: expected one for {kind.noun}, and a task for each"
+        )
+    if learn == "tags":
+        raise UsageError(f"--learn tags is only for rows of a table: expected classes or numbers for {kind.noun}")

@@ -20,7 +20,7 @@ from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.reporter import Reporter
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from edgetrain.datasets.public.catalogue import PublicDataset
     from edgetrain.datasets.public.files import PublicFiles
     from edgetrain.datasets.tables.files import TableOptions, Tables
+    from edgetrain.datasets.tables.label_survey import Learned
 
 #: The default share of the test set.
 TEST_SHARE: Final = 0.1
@@ -332,23 +333,20 @@ def _make_table_options(options: OptionFields) -> "TableOptions":
 
     return TableOptions(
         reading=Reading.from_options(options),
-        label_column=options.label_column,
         client_column=options.client_column,
         clients=options.clients,
         alpha=options.alpha,
         ignored=list_texts(options.ignore_column),
         kept=list_texts(options.keep_column),
         texts=list_texts(options.text_column),
-    )
+    ).with_labels(list_texts(options.label_column))
 
 
-def parse_learned(given: str | None) -> Literal["classes", "numbers"] | None:
-    """Return the value of `--learn`, which says whether labels are classes or numbers, or raise `UsageError`."""
-    if given is None:
-        return None
-    if given not in ("classes", "numbers"):
-        raise UsageError(f"learn is {given!r}: expected classes or numbers")
-    return "classes" if given == "classes" else "numbers"
+def parse_learned(given: str | None) -> "Learned | None":
+    """Return the value of `--learn`, which says whether labels are classes, numbers or tags, or raise `UsageError`."""
+    if given not in (None, "classes", "numbers", "tags"):
+        raise UsageError(f"learn is {given!r}: expected classes, numbers or tags")
+    return None if given is None else cast("Learned", str(given))
 
 
 def require_folder(option: str, given: Path | str) -> Path:

@@ -8,7 +8,7 @@ Names are compared in their *plain* form, which ignores letter case and extra sp
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 import numpy as np
@@ -20,6 +20,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.holdout.ids import IdFinder
+from edgetrain.datasets.tables.encoder import make_form
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.people import ColumnPeople, People, WordPeople
 from edgetrain.datasets.tables.survey import IS_SOURCE, MIN_COPIED_ROWS, have_equal_cells
@@ -27,11 +28,11 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import name_labels
 from edgetrain.inputs.tables.cells import distinct, is_number
 from edgetrain.inputs.tables.columns import Category, Column
-from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.labels import label_remedy, number_classes
 from edgetrain.inputs.tables.persons import Persons
 from edgetrain.inputs.tables.survey import ColumnSurvey, choose_buckets, choose_max_categories
 from edgetrain.inputs.tables.table import Table, count_words
+from edgetrain.inputs.tables.tags import count_cells, count_tags
 from edgetrain.inputs.tables.values import read_categories
 from edgetrain.tasks.base import Task, columns_of
 
@@ -56,6 +57,8 @@ class Growth:
     counts: Mapping[str, int] = field(default_factory=dict)
     #: The columns, old or new, with further categories that too few people have for a task to name them.
     with_rare: tuple[str, ...] = ()
+    #: The new classes of a model with heads, by head.
+    head_classes: Mapping[str, list[str]] = field(default_factory=dict)
 
 
 def find_array_growth(task: Task, labels: Iterable[Array]) -> Growth:
@@ -107,13 +110,11 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     """
     options = tables.options
     task_columns = columns_of(task)
-    has_classes = task.kind == "classification"
-    label = options.label_column or (task.label_column if has_classes else None)
     # The form says what the task expects of a table. `form.learned` has the names of the columns with labels.
-    form = Form.create(task.name, task.kind, task.labels, label, task_columns)
+    form = make_form(task, options)
     inputs = task_columns.columns if task_columns else ()
     source_column = options.source_column or (task_columns.sources if task_columns else None)
-    roles = (*form.learned, *(one.name for one in inputs), *options.ignored, SAMPLE_WEIGHT)
+    roles = (*form.learned, *form.label_columns, *(one.name for one in inputs), *options.ignored, SAMPLE_WEIGHT)
     roles += options.client_column or "", options.source_column or ""
     kept = {*map(plain, (*options.kept, *options.texts))}
     texts = {*map(plain, options.texts)}
@@ -123,6 +124,8 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     ids = IdFinder() if task_columns and options.sources is None else None
     new_columns = _NewColumns(not_new, kept, texts, people)
     labels = Counter[str]()
+    tag_cells = Counter[str]()
+    head_labels = defaultdict[str, Counter[str]](Counter)
     present = Counter[str]()  # the task's columns -> the rows of the tables that have them
     categories = defaultdict[str, Counter[str]](Counter)
     category_people = defaultdict[str, WordPeople](lambda: WordPeople(people))
@@ -131,10 +134,16 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     for client, table in tables.read(form.adapt_reading(options.reading), Remarks()):
         rows += len(table)
         persons = people.identify(table)
-        place = table.place(form.learned[0], label_remedy())
+        places = [place for place in map(table.find, (*form.learned, *form.label_columns)) if place is not None]
+        places = places or [table.place(form.label_columns[0], label_remedy())]
         header |= dict.fromkeys(table.names)
-        if has_classes:
-            labels.update(_count_labels(task, table, place))
+        if task.kind == "classification":
+            labels.update(_count_labels(task.labels, table, places[0]))
+        elif form.has_tags:
+            tag_cells.update(count_cells(table, places[0]))
+        for head in form.heads:
+            if head.is_one_hot and (at := table.find(head.name)) is not None:
+                head_labels[head.name].update(_count_labels(head.labels, table, at))
         for column in inputs:
             if (at := table.find(column.name)) is not None:
                 present[column.name] += len(table)
@@ -148,13 +157,19 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
                     category_people[column.name].add(table, at, persons, is_new)
         # A task that does not describe its columns cannot gain any.
         if task_columns is not None:
-            new_columns.add(table, place, options.client_column, persons)
+            new_columns.add(table, {*places}, options.client_column, persons)
         if ids is not None and new_columns.has_any:
             client_place = None if options.client_column is None else table.find(options.client_column)
             ids.add(table, "" if options.clients else client, client_place)
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
-    growth = new_columns.propose(compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees))
+    growth = compare_labels(task, labels)
+    if form.has_tags:
+        tags = count_tags(tag_cells, task.labels)
+        growth = Growth(merge_counts({tag: count for tag, count in tags.items() if tag not in task.labels}))
+    new_classes = {head.name: Classes(head.labels).find_new(head_labels[head.name]) for head in form.heads}
+    growth = replace(growth, head_classes={name: [*merge_spellings(new)] for name, new in new_classes.items() if new})
+    growth = new_columns.propose(growth, rows, has_trees=isinstance(task.learner, Trees))
     free = [one.name for one in growth.columns if plain(one.name) not in kept]
     if ids is not None and (new_id := ids.find(form.learned[0], (), free)) is not None:
         others = tuple(one for one in growth.columns if one.name != new_id)
@@ -174,11 +189,11 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     )
 
 
-def _count_labels(task: Task, table: Table, place: int) -> Counter[str]:
+def _count_labels(classes: Sequence[str], table: Table, place: int) -> Counter[str]:
     """Count the rows of each label in the column at `place`. The task's classes are spelt as the task has them."""
-    numbers, unknown = number_classes(table, place, Classes(task.labels))
+    numbers, unknown = number_classes(table, place, Classes(classes))
     known = np.bincount(numbers[numbers >= 0])
-    counts = Counter({task.labels[number]: int(count) for number, count in enumerate(known) if count})
+    counts = Counter({classes[number]: int(count) for number, count in enumerate(known) if count})
     counts.update(count_words(table, place, unknown))
     return counts
 
@@ -201,8 +216,8 @@ class _NewColumns:
         """Whether a table so far has had a new column."""
         return bool(self._surveys)
 
-    def add(self, table: Table, label: int, client_column: str | None, persons: Persons) -> None:
-        """Survey the new columns of one more table, whose labels are in the column at `label`."""
+    def add(self, table: Table, labels: Collection[int], client_column: str | None, persons: Persons) -> None:
+        """Survey the new columns of one more table, whose labels are in the columns at `labels`."""
         owner = None if client_column is None else table.place(client_column, "one for --client-column")
         # The second result of `distinct` numbers each row's client.
         clients = None if owner is None else distinct(table.columns[owner])[1]
@@ -214,7 +229,7 @@ class _NewColumns:
             survey.add(table, at, clients)
             self._column_people.setdefault(key, ColumnPeople(survey, self._people)).add(table, at, persons)
             # A copy of the label would give the answer away, so it becomes an input only if the user keeps it.
-            if key in self._kept or not have_equal_cells(table, at, label):
+            if key in self._kept or not any(have_equal_cells(table, at, label) for label in labels):
                 self._unlike_label.add(key)
 
     def propose(self, growth: Growth, rows: int, *, has_trees: bool) -> Growth:

@@ -26,6 +26,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder, Listing
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, find_formats, other_format
 from edgetrain.datasets.decoded import Decoded
+from edgetrain.datasets.formats import check_one_label
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.labels.base import LabelOptions
 from edgetrain.datasets.labels.tables import FileFinder, name_most_files, read_file_tables
@@ -263,7 +264,9 @@ class Folder:
         Raises:
             UsageError: the data do not fit the task or the options.
         """
-        return load_source_module(self.choose_kind(task)).open_source(task, self)
+        kind = self.choose_kind(task)
+        check_one_label(kind, self.options.tables.label_names)
+        return load_source_module(kind).open_source(task, self)
 
     def open_tables(self, task: Task) -> Tables:
         """Return the tables for a task.
@@ -272,7 +275,7 @@ class Folder:
         """
         # `self.tables` is cached for all tasks, so the options are changed only on a copy.
         tables = copy(self.tables)
-        if self.options.owner is not None and tables.options.label_column is None:
+        if self.options.owner is not None and not tables.options.label_names:
             tables.options = replace(tables.options, label_column=task.input_spec.label_column)
         return tables
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Annotated, Any, Final, Literal, Protocol
 
 from edgetrain.common.option_panels import DATASET, FOLDERS, IMAGES, PUBLIC, RECORDINGS, SPLIT, TABLES
-from edgetrain.common.options import Option
+from edgetrain.common.options import Option, list_texts
 from edgetrain.common.reading_options import ReadingOptions
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
@@ -41,6 +41,7 @@ class Learned(StrEnum):
 
     CLASSES = "classes"
     NUMBERS = "numbers"
+    TAGS = "tags"
 
 
 # `init`, `repr` and `eq` are off because this class is only a base, and generating these methods would slow the start
@@ -141,13 +142,19 @@ class _FirstFields:
         ),
     ] = None
     label_column: Annotated[
-        str | None, Option(TABLES, "The label column (default: label, or the name of the number to predict).")
-    ] = None
-    learn: Annotated[
-        Learned | Literal["classes", "numbers"] | None,
+        list[str] | str | None,
         Option(
             TABLES,
-            "For a new task: content of the label column (default: classes for words and a few whole numbers).",
+            "The label column (default: label, or the name of the number to predict). Repeat it for several.",
+            metavar="NAME",
+        ),
+    ] = None
+    learn: Annotated[
+        Learned | Literal["classes", "numbers", "tags"] | None,
+        Option(
+            TABLES,
+            "For a new task: content of the label column "
+            "(default: tags for cells such as a;b, classes for other words and a few whole numbers).",
         ),
     ] = None
     client_column: Annotated[str | None, Option(TABLES, "The column with the client of each row.", metavar="NAME")] = (
@@ -319,6 +326,11 @@ class OptionFields(ReadingOptions, _FirstFields):
                 f"{option('sources')} is empty: expected the name of a column, or none to test on single examples; "
                 "without this option, the sources are searched"
             )
+
+    @property
+    def first_label_column(self) -> str | None:
+        """The value of `label_column`, for code that takes only one."""
+        return next(iter(list_texts(self.label_column)), None)
 
     def given(self) -> list[str]:
         """Return the names of the options that are set."""

@@ -61,6 +61,8 @@ class TaskFile(SourceFile):
     def grow(self, task: Task, growth: Growth) -> None:
         """Append what is new, and remove the columns that are gone."""
         self._extend(self.find_value("labels"), [*growth.classes], "`labels`")
+        for head, classes in growth.head_classes.items():
+            self._extend(self._find_head_classes(head), classes, f"the classes of {head} in `labels`")
         self._weigh_classes(task, growth)
         self._extend_thresholds(task, growth)
         self._widen_output(task, len(task.labels) + len(growth.classes))
@@ -157,6 +159,11 @@ class TaskFile(SourceFile):
                 and units.value not in (1, classes)
             ):
                 self.replace(units, "len(labels)" if self.is_generated else str(classes))
+
+    def _find_head_classes(self, head: str) -> ast.expr | None:
+        node = self.find_value("labels")
+        entries = zip(node.keys, node.values, strict=True) if isinstance(node, ast.Dict) else ()
+        return next((classes for key, classes in entries if getattr(key, "value", None) == head), None)
 
     def _find_columns(self) -> ast.Call:
         node = self.find_value("columns")

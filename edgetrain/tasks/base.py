@@ -157,7 +157,7 @@ class Task(ABC):
     input_spec: ClassVar[InputSpec] = InputSpec()
     #: Whether a detector averages the overlapping boxes of an object, instead of reporting only the best cell's box.
     average_boxes: ClassVar[bool] = False
-    #: The column of a table that contains the classes, unless an import names another.
+    #: The column of a table that contains the classes or the tags, unless an import names another.
     label_column: ClassVar[str] = "label"
     #: Examples in one call of the program; a smaller batch is masked, a larger one accumulated.
     program_batch: ClassVar[int] = 20

@@ -17,6 +17,7 @@ from typing import Final
 
 from edgetrain.clients.shared.kept_sides import Divided, KeptSides
 from edgetrain.clients.shared.results import list_versions
+from edgetrain.common.options import list_texts
 from edgetrain.common.reading_options import ReadingOptions
 from edgetrain.common.text.option_groups import INPUT_OPTIONS, POLICY_READING
 from edgetrain.common.text.option_words import Words, as_flag
@@ -135,10 +136,9 @@ def open_owner_folder(path: Path, options: SiteData, client: str, sources: str |
             input_options=options.model_dump(include={*INPUT_OPTIONS}),
             tables=TableOptions(
                 _parse_reading(options),
-                options.label_column,
                 ignored=options.ignore_column,
                 person_column=options.named_persons,
-            ),
+            ).with_labels(list_texts(options.label_column)),
         ),
     )
 

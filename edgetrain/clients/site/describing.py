@@ -25,6 +25,7 @@ from pydantic import ValidationError
 from edgetrain.clients.shared.data import format_as_setting, open_tables
 from edgetrain.clients.site import identifiers
 from edgetrain.clients.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
+from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
@@ -208,8 +209,9 @@ def find_ids(tables: Sequence[Table], options: SiteData) -> str | None:
     for table in tables:
         finder.add(table, "")
     first = tables[0]
-    label = options.label_column or next((name for name in first.names if plain(name) in USUAL), "")
-    ignored = {*map(plain, (label, *options.ignore_column))}
+    labels = list_texts(options.label_column)
+    label = next(iter(labels or (name for name in first.names if plain(name) in USUAL)), "")
+    ignored = {*map(plain, (label, *labels, *options.ignore_column))}
     return finder.find(label, (), [name for name in first.names if plain(name) not in ignored])
 
 

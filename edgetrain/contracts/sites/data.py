@@ -35,7 +35,9 @@ class _ExampleSettings(Contract):
         description="What decides an example's set: its input or its person; or its position, which new examples "
         "change.",
     )
-    label_column: Text | None = optional("The label column of tables. Default: the task's.")
+    label_column: Text | tuple[Text, ...] | None = optional(
+        "The label column of tables, or several. Default: the task's."
+    )
     labels_from: str | None = optional(
         "Where the class of each image, sound or log is: folders, names, a table, or a pattern. Default: detected."
     )

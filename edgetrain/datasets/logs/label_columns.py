@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.datasets.tables.survey import MAX_WHOLE
+from edgetrain.datasets.tables.label_survey import MAX_WHOLE
 from edgetrain.inputs.logs.axes import group_axes
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct

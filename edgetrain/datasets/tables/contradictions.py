@@ -33,6 +33,7 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
     """
     inputs = {plain(column.name): column for column in form.columns.columns} if form.columns else {}
     advice = f". {advise_generating(task)}" if options.owner is None else ""
+    learned = {*map(plain, (*form.learned, *form.label_columns))}
     # These are the label columns that are also inputs. The first list compares exact spellings, because a table may
     # have an input `Y` and a label `y`.
     input_labels = [name for name in form.learned if form.columns and name in form.columns.names]
@@ -52,12 +53,12 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             f"expected another {option('label_column')}, or a task without this input{advice}"
         )
     for name in (*options.ignored, *filter(None, [options.client_column, options.person_column])):
-        if plain(name) in (*inputs, *map(plain, form.learned)):
+        if plain(name) in (*inputs, *learned):
             raise UsageError(
                 f"task {task.name} uses the column {name}: remove it from the task's file, "
                 f"or name another column{advice}"
             )
-    if plain(options.source_column or "") in map(plain, form.learned):
+    if plain(options.source_column or "") in learned:
         raise UsageError(f"{option('sources')} names the label {options.source_column}: expected a column of ids")
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
@@ -68,7 +69,7 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             )
     for name in options.kept:
         column = inputs.get(plain(name))
-        if column is None and plain(name) in map(plain, form.learned):
+        if column is None and plain(name) in learned:
             raise UsageError(
                 f"--keep-column {shlex.quote(name)} names the label, which is never an input: expected another column"
             )
@@ -137,5 +138,5 @@ def compare_notation(task: Task, reading: Reading) -> list[str]:
 
 
 def _name_label(task: Task) -> str:
-    """Return the name of the task's label column. Except in a classification, the first label names its own column."""
-    return task.label_column if task.kind == "classification" else task.labels[0]
+    """Return the name of the task's label column. Except for classes and tags, the first label names its own."""
+    return task.label_column if task.kind == "classification" else task.input_spec.label_column or task.labels[0]

@@ -19,12 +19,15 @@ from edgetrain.common.text.names import plain
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.proposals import format_label_settings, task_source
 from edgetrain.datasets.tables.class_counts import replace_class_weights
-from edgetrain.datasets.tables.files import Tables
-from edgetrain.datasets.tables.model_choice import ModelChoice
-from edgetrain.datasets.tables.survey import TableSurvey, count_classes, survey_tables
+from edgetrain.datasets.tables.encoder import make_form
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.label_survey import count_classes
+from edgetrain.datasets.tables.model_choice import ModelChoice, check_trees
+from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.datasets.task_text import NON_NEGATIVE, OF_CLIENTS, format_assignment, format_by_class, quote_text
 from edgetrain.ids import is_id
+from edgetrain.inputs.tables.columns import Category, Column, Number
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.class_weights import class_weight_of
@@ -64,8 +67,8 @@ def find_label_column(task: Task) -> str | None:
 def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: ModelChoice) -> Proposal | None:
     """Return the chosen model with the columns and labels of the task that the new one is named after.
 
-    The result is None if there is no such generated task, if it does not predict one column of a table, or if that
-    column differs from the user's `label_column`. The caller then surveys the tables.
+    The result is None if there is no such generated task, if it takes no table, or if its label columns differ from the
+    user's. The caller then surveys the tables.
     """
     named = re.fullmatch(rf"(.+)_{choice.name}\d*", request.file.stem)
     if named is None or not (file := request.file.with_stem(named[1])).is_file():
@@ -76,8 +79,12 @@ def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: Model
     text = TaskFile(file.read_bytes())
     columns = columns_of(task)
     label = find_label_column(task)
+    if columns is not None and label is None:
+        return _repeat_answers(tables, choice, task, text)
     # `plain` ignores letter case and extra spaces. Without a `label_column`, the counterpart's label is accepted.
-    if columns is None or label is None or plain(label) != plain(request.options.label_column or label):
+    if columns is None or label is None or plain(label) != plain(tables.options.label_column or label):
+        return None
+    if tables.options.label_columns:
         return None
     classes = task.labels if task.kind == "classification" else ()
     # The columns that the file knows of, but does not use as inputs. `dict.fromkeys` removes duplicates.
@@ -96,6 +103,34 @@ def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: Model
         origin = OF_CLIENTS
     source = task_source(survey, origin, is_weighted=task.weighted, has_trees=choice.has_trees, class_settings=settings)
     return Proposal(source, [choice.reason, *survey.far_values], basis=f"with the columns and labels of {file}")
+
+
+def _repeat_answers(tables: Tables, choice: ModelChoice, task: Task, text: TaskFile) -> Proposal | None:
+    """Return the chosen model with the columns and labels of a `task` with several answers, which has this `text`."""
+    form = make_form(task, TableOptions())
+    named = {*map(plain, tables.options.label_names)}
+    if form.columns is None or (named and named != {*map(plain, form.label_columns)}):
+        return None
+    narrowed = copy(tables)
+    narrowed.options = tables.options.with_labels(form.label_columns)
+    # Each column is surveyed as what it is in the task.
+    declared: dict[str, Column] = {
+        plain(name): Number(name) for name in form.label_columns if task.kind == "regression"
+    }
+    classes = {head.name: head.labels for head in form.heads if head.is_one_hot}
+    declared |= {plain(name): Category(name, values) for name, values in classes.items()}
+    found = survey_tables(narrowed, "tags" if form.has_tags else None, declared=declared, has_trees=choice.has_trees)
+    survey = replace(
+        found,
+        columns=form.columns,
+        unused=tuple(name for name in dict.fromkeys(text.list_known_columns()) if name not in form.columns.names),
+        source_column=form.columns.sources,
+        tags=task.labels if form.has_tags else (),
+        label_columns=tuple(replace(one, classes=classes.get(one.name, one.classes)) for one in found.label_columns),
+    )
+    check_trees(survey, choice)
+    source = task_source(survey, is_weighted=task.weighted, has_trees=choice.has_trees)
+    return Proposal(source, [choice.reason], basis=f"with the columns and labels of {task.name}")
 
 
 def _measure_for_network(survey: TableSurvey, tables: Tables) -> TableSurvey:

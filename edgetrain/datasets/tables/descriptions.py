@@ -41,15 +41,9 @@ from edgetrain.contracts.sites.descriptions import (
 from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.tables.client_numbers import MIN_VALUES
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
+from edgetrain.datasets.tables.label_survey import MAX_WHOLE, Learned, count_classes, infer_classes
 from edgetrain.datasets.tables.model_choice import choose_model
-from edgetrain.datasets.tables.survey import (
-    MAX_WHOLE,
-    Learned,
-    TableSurvey,
-    choose_encoding,
-    count_classes,
-    infer_classes,
-)
+from edgetrain.datasets.tables.survey import TableSurvey, choose_encoding
 from edgetrain.datasets.tables.unit_notes import MIN_MAGNITUDE_RATIO, MIN_Z_SCORE, PRIOR_SHARE_OF_SPREAD
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.sums.wide_sums import decode_digits

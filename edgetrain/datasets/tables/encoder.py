@@ -12,31 +12,30 @@ its classes (`labels`), and the names of the columns with the labels (`learned`)
 import shlex
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.client_parts import Examples
 from edgetrain.datasets.named_inputs import choose_columns
-from edgetrain.datasets.tables.files import Tables
-from edgetrain.errors import DataFileInvalid
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.tables.cells import clip_to_float32
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
-from edgetrain.inputs.tables.labels import skip_new_classes
 from edgetrain.inputs.tables.persons import Persons, person_keys
 from edgetrain.inputs.tables.table import Table
-from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.base import Task, advise_generating, columns_of
 
 
 class InputColumns(NamedTuple):
@@ -71,6 +70,29 @@ class EncodedTable:
     unused: tuple[str, ...] = ()
 
 
+def make_form(task: Task, options: TableOptions) -> Form:
+    """Return what a task expects of tables that are read with these options.
+
+    Raises:
+        UsageError: they name several label columns, which are not the task's.
+    """
+    own = None
+    if task.kind == "classification":
+        own = task.label_column
+    elif task.kind == "multilabel":
+        own = task.input_spec.label_column
+    label = options.label_column or own
+    form = Form.create(task.name, task.kind, task.labels, label, columns_of(task), task.output_heads)
+    named = sorted(map(plain, options.label_columns))
+    if named and named not in (sorted(map(plain, form.learned)), sorted(map(plain, form.label_columns))):
+        advice = f". {advise_generating(task)}" if options.owner is None else ""
+        raise UsageError(
+            f"{option('label_column')} names {listed(options.label_columns)}, but task {task.name} predicts "
+            f"{listed(form.label_columns)}: expected the same, or none{advice}"
+        )
+    return form
+
+
 class TableEncoder:
     """Encodes all tables of an import alike.
 
@@ -84,12 +106,8 @@ class TableEncoder:
         """
         self._task = task
         self._tables = tables
-        self._skips_new_classes = skips_new_classes and task.kind == "classification"
-        label_column = tables.options.label_column or None
-        if label_column is None and task.kind == "classification":
-            label_column = task.label_column
-        form = Form.create(task.name, task.kind, task.labels, label_column, columns_of(task))
-        self.form = replace(form, heads=task.output_heads)
+        self._skips_new_classes = skips_new_classes
+        self.form = make_form(task, tables.options)
         # The options for reading the files, with the names and words that the task expects in them.
         self.reading = self.form.adapt_reading(tables.options.reading)
 
@@ -184,8 +202,8 @@ class TableEncoder:
         With `skips_new_classes`, rows of classes that the task lacks are dropped, and counted in `skipped`. Columns
         that were added to the task later, and that the table lacks, are filled with gaps.
         """
-        if self._skips_new_classes and (place := table.find(self.form.learned[0])) is not None:
-            table, counts = skip_new_classes(table, place, Classes(self.form.labels))
+        if self._skips_new_classes:
+            table, counts = self.form.skip_new_labels(table)
             skipped.update(counts)
         if self.form.columns is None:
             return table

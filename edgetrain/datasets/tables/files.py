@@ -9,10 +9,10 @@ expected. `Remarks` collects notes for the user, each with the files that it con
 """
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 
@@ -48,6 +48,7 @@ class TableOptions:
         person_column: the column of an owner's tables that says whose each row is.
         texts: the columns of free text.
         sources: the column of the rows' sources, or `NO_SOURCES`. By default it is searched.
+        label_columns: the columns that are learned, if the user has named several. `label_column` is then None.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -61,6 +62,18 @@ class TableOptions:
     person_column: str | None = None
     texts: tuple[str, ...] = ()
     sources: str | None = None
+    label_columns: tuple[str, ...] = ()
+
+    def with_labels(self, names: Sequence[str]) -> Self:
+        """Return the options with these label columns, of which there may be none, one or several."""
+        if len(names) > 1:
+            return replace(self, label_column=None, label_columns=tuple(names))
+        return replace(self, label_column=next(iter(names), None), label_columns=())
+
+    @property
+    def label_names(self) -> tuple[str, ...]:
+        """All label columns that the user has named."""
+        return (self.label_column,) if self.label_column else self.label_columns
 
     @property
     def source_column(self) -> str | None:
@@ -115,7 +128,7 @@ class Tables:
             DataFileInvalid: a file cannot be read.
         """
         options = self.options
-        roles = options.label_column, options.client_column, options.source_column
+        roles = *options.label_names, options.client_column, options.source_column
         named = [name for name in (*roles, *options.ignored, *options.kept, *options.texts) if name]
         # A file's header is found by the names that it is expected to have, so those of the options are added.
         reading = replace(reading, names=(*reading.names, *named))

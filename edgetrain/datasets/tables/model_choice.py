@@ -7,6 +7,7 @@ description of the sites' tables.
 from typing import Final, NamedTuple
 
 from edgetrain.contracts.learners import NETWORK, Trees
+from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
 from edgetrain.tasks.files.model_file import MODEL
 
@@ -57,3 +58,12 @@ def choose_model(
             "The model is a network, which private runs need. Without noise, --model trees usually learns more.",
         )
     return ModelChoice(Trees.name, f"The model is boosted trees (use --model {NETWORK} to change it).")
+
+
+def check_trees(survey: TableSurvey, choice: ModelChoice) -> None:
+    """Refuse trees for label columns that need a head each."""
+    if choice.has_trees and (names := [one.name for one in survey.heads if one.classes]):
+        raise UsageError(
+            f"--model trees learns several columns only if all have yes and no, or all have numbers, and {names[0]} "
+            "has classes: expected --model network, or a task for each column"
+        )

@@ -21,7 +21,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from edgetrain.common.options import flag
+from edgetrain.common.options import flag, list_texts
 from edgetrain.common.text.brevity import condense
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables, parse_learned
@@ -31,10 +31,10 @@ from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.counterparts import propose_from_counterpart
 from edgetrain.datasets.tables.files import Tables
-from edgetrain.datasets.tables.model_choice import MAX_TREE_CLASSES, ModelChoice, choose_model
+from edgetrain.datasets.tables.model_choice import MAX_TREE_CLASSES, ModelChoice, check_trees, choose_model
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
 from edgetrain.datasets.tables.rows import TableSource
-from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
+from edgetrain.datasets.tables.samples import explain_columns, explain_label, explain_unseen_labels, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
@@ -68,11 +68,12 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(options, public)
     if public is None:
         survey = survey_tables(tables, parse_learned(options.learn), has_trees=has_trees)
-        if (instead := _propose_for_many_classes(request, survey, choice)) is not None:
+        if (instead := _propose_network_instead(request, survey, choice)) is not None:
             return instead
         refine = None
     else:
-        survey = describe_tables(tables, public)
+        survey = describe_tables(tables, public, has_tags=options.learn == "tags")
+        check_trees(survey, choice)
         refine = partial(_add_statistics, request, survey, public, choice)
     # This frees the memory of the table that was read last.
     tables.forget()
@@ -88,12 +89,15 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     options = request.options
     has_trees = choice.has_trees
     survey = survey_sample(tables, options, request.origin, parse_learned(options.learn), has_trees=has_trees)
-    if (instead := _propose_for_many_classes(request, survey, choice)) is not None:
+    if (instead := _propose_network_instead(request, survey, choice)) is not None:
         return instead
     # The second sentence, on the label's content, is replaced by one for samples.
-    label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
-    content = explain_label(survey, request.classes, is_scaled=not has_trees)
-    reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), choice.reason]
+    label, content, *others = explain_settings(survey, can_learn=True, can_keep=True)
+    if survey.tags or survey.label_columns:
+        contents = [content, *explain_unseen_labels(survey, request.classes)]
+    else:
+        contents = [explain_label(survey, request.classes, is_scaled=not has_trees)]
+    reasons = [label, *contents, *explain_columns(survey, survey.columns.columns), *condense(others), choice.reason]
     reasons += survey.far_values
     if not has_trees and survey.columns.locate_numbers():
         reasons.append(
@@ -104,11 +108,17 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
 
 
-def _propose_for_many_classes(request: TaskRequest, survey: TableSurvey, choice: ModelChoice) -> Proposal | None:
-    """Return the proposal of a network, if the survey for the default trees has found too many classes for them."""
-    if request.model is not None or not choice.has_trees or len(survey.classes) <= MAX_TREE_CLASSES:
+def _propose_network_instead(request: TaskRequest, survey: TableSurvey, choice: ModelChoice) -> Proposal | None:
+    """Return the proposal of a network, if the survey for the default trees has found labels that they do not suit."""
+    if request.model is not None or not choice.has_trees:
+        check_trees(survey, choice)
         return None
-    return propose_task(replace(request, network_reason=f"there are more than {MAX_TREE_CLASSES} classes"))
+    if any(one.classes for one in survey.heads):
+        return propose_task(replace(request, network_reason="each label column needs a head of its own"))
+    if len(survey.classes or survey.flags) > MAX_TREE_CLASSES:
+        noun = "classes" if survey.classes else "labels"
+        return propose_task(replace(request, network_reason=f"there are more than {MAX_TREE_CLASSES} {noun}"))
+    return None
 
 
 def propose_from_bounds(options: DataOptions, model: str | None = None) -> Proposal:
@@ -120,8 +130,8 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
         UsageError: a value is invalid, or they do not describe the labels and at least one input.
     """
     public = parse_public_values(options)
-    label = options.label_column
-    if public is None or not isinstance(label, str) or not label.strip():
+    labels = [name.strip() for name in list_texts(options.label_column)]
+    if public is None or not labels or not all(labels):
         raise UsageError(
             "a task for tables needs --label-column, and --bounds or --categories for each input, "
             "as in --label-column outcome --classes no,yes --bounds age=18:90, or --classes and --text-column; "
@@ -129,8 +139,9 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
             "Or give --sample with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
-    survey = derive_survey(public, label.strip(), missing=missing)
+    survey = derive_survey(public, labels, missing=missing, has_tags=options.learn == "tags")
     choice = choose_model(model, is_public=True)
+    check_trees(survey, choice)
     origin = TaskOrigin(kind="public", given=public.checksum)
     return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [choice.reason])
 
@@ -142,7 +153,8 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
             "--classes is for a task with public values: expected --bounds or --categories for its columns, too"
         )
     for name in ("learn", "keep_column", "date_order") if public is not None else ():
-        if getattr(options, name) is not None:
+        # Public values cannot say that the `--classes` are tags.
+        if getattr(options, name) is not None and (name, options.learn) != ("learn", "tags"):
             raise UsageError(
                 f"{flag(name)} cannot be combined with --bounds and --categories, which say what each column is"
             )

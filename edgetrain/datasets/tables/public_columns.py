@@ -19,11 +19,12 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import DEFAULT_DELTA, SAMPLE_WEIGHT, TaskOrigin
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.label_survey import LabelColumn
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise
@@ -99,7 +100,9 @@ class PublicValues:
         return next((bounds for known, bounds in self.bounds.items() if plain(known) == plain(name)), None)
 
 
-def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool = False) -> TableSurvey:
+def describe_tables(
+    tables: Tables, public: PublicValues, *, is_forecast: bool = False, has_tags: bool = False
+) -> TableSurvey:
     """Return the survey that follows from the public values and the first table's names of columns.
 
     Other columns are left out.
@@ -109,7 +112,7 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
         UsageError: the labels are not described, or no input is.
     """
     options = tables.options
-    names = (*public.bounds, *public.categories, *(() if options.label_column else USUAL))
+    names = (*public.bounds, *public.categories, *(() if options.label_names else USUAL))
     table = next((table for _, table in tables.read(replace(options.reading, names=names), Remarks())), None)
     if table is None:
         raise DataFileInvalid("the tables have no rows: expected at least one")
@@ -121,7 +124,8 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
         for place in range(len(table.names))
         if place not in (owner, table.find(SAMPLE_WEIGHT), *ignored) and table.names[place]
     ]
-    label, why_column = _label(table, places, options.label_column)
+    found = [_label(table, places, name) for name in options.label_names or [""]]
+    labels = [place for place, _ in found]
     described: dict[int, Column] = {}
     for column in list_public_columns(public):
         place = table.place(column.name, f"one for {OPTIONS[type(column)]}")
@@ -131,18 +135,19 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
     left_out = {
         table.names[place]: "it has no --bounds or --categories, and is no --text-column"
         for place in places
-        if place not in (label, *described)
+        if place not in (*labels, *described)
     }
     survey = derive_survey(
         public,
-        table.names[label],
+        [table.names[place] for place in labels],
         [described[place] for place in sorted(described)],
         options.reading.missing,
         is_forecast=is_forecast,
+        has_tags=has_tags,
     )
     return replace(
         survey,
-        why_column=why_column,
+        why_column=found[0][1],
         left_out=left_out,
         unused=(*left_out, *options.ignored),
         source_column=None if is_forecast else options.source_column,
@@ -151,46 +156,70 @@ def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool =
 
 def derive_survey(
     public: PublicValues,
-    label: str,
+    labels: Sequence[str],
     columns: Sequence[Column] | None = None,
     missing: Iterable[str] = (),
     *,
     is_forecast: bool = False,
+    has_tags: bool = False,
 ) -> TableSurvey:
     """Return the survey that follows from the public values alone.
 
     Args:
         public: the user's bounds, categories and classes.
-        label: the name of the column that is learned.
+        labels: the names of the columns that are learned.
         columns: the columns that `public` describes, in the order and spelling of a table, if there is one.
         missing: further texts that stand for gaps.
         is_forecast: whether the label is also the first input.
+        has_tags: whether the classes are tags, of which a cell lists any number.
 
     Raises:
         UsageError: the labels are not described, or no input is.
     """
     columns = list_public_columns(public) if columns is None else columns
-    of_label = next((column for column in columns if plain(column.name) == plain(label)), None)
-    if isinstance(of_label, Text):
-        raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another one, or --label-column")
-    classes = tuple(of_label.values) if isinstance(of_label, Category) else public.classes
-    # Exactly one of the two has to describe the label: its own bounds or categories, or `--classes`.
-    if (of_label is None) != bool(public.classes) or len(classes) == 1:
-        raise UsageError(
-            f"the labels are in {label}: expected either --classes with at least two, or --bounds {label}=LOW:HIGH"
-        )
-    inputs = [column for column in columns if column is not of_label]
-    if is_forecast and of_label is not None:
-        inputs.insert(0, of_label)
+    names = [*map(plain, labels)]
+    if len({*names}) < len(names):
+        raise UsageError(f"--label-column names a column twice ({listed(labels)}): expected each column once")
+    of_labels = {plain(column.name): column for column in columns if plain(column.name) in names}
+    # `--classes` is for the label columns that have no bounds or categories of their own.
+    if public.classes and len(of_labels) == len(labels):
+        raise _refuse_label(labels[0])
+    found = [_derive_label(public, name, of_labels.get(plain(name))) for name in labels]
+    inputs = [column for column in columns if plain(column.name) not in names]
+    if is_forecast:
+        inputs[:0] = of_labels.values()
     if not inputs:
         raise UsageError(
-            f"there is no input column besides {label}: expected --bounds or --categories for at least one, "
+            f"there is no input column besides {listed(labels)}: expected --bounds or --categories for at least one, "
             "or --text-column"
         )
-    numbers = public.find_bounds(label)
-    spread, why = (Spread(), "of --classes") if numbers is None else (numbers.spread(), "it has --bounds")
+    label = found[0]
     # The last arguments say that no column is left out, and assume one client with `ROWS` rows.
-    return TableSurvey(label, "", classes, why, spread, Columns(*inputs, missing=[*missing]), {}, ROWS, 1)
+    encoding = Columns(*inputs, missing=[*missing])
+    survey = TableSurvey(label.name, "", label.classes, label.why, label.numbers, encoding, {}, ROWS, 1)
+    if has_tags and (len(found) > 1 or not label.classes):
+        raise UsageError("--learn tags is for one label column: expected only one, and --classes with its tags")
+    if has_tags:
+        return replace(survey, classes=(), why="--learn tags", tags=label.classes)
+    return survey if len(found) == 1 else replace(survey, classes=(), numbers=Spread(), label_columns=tuple(found))
+
+
+def _derive_label(public: PublicValues, name: str, described: Column | None) -> LabelColumn:
+    """Return a label column by its own bounds or categories, if it is `described`, or else by `--classes`."""
+    if isinstance(described, Text):
+        raise UsageError(f"--text-column {shlex.quote(name)} names the label: expected another one, or --label-column")
+    if (bounds := public.find_bounds(name)) is not None:
+        return LabelColumn(name, (), "it has --bounds", bounds.spread())
+    classes = tuple(described.values) if isinstance(described, Category) else public.classes
+    if len(classes) < 2:
+        raise _refuse_label(name)
+    return LabelColumn(name, classes, "of --classes")
+
+
+def _refuse_label(name: str) -> UsageError:
+    return UsageError(
+        f"the labels are in {name}: expected either --classes with at least two, or --bounds {name}=LOW:HIGH"
+    )
 
 
 def with_statistics(
@@ -211,9 +240,10 @@ def with_statistics(
     # Each column has 2 numbers. A sum's noise is divided by the clients, and by 2 because the sums take the range as -1
     # to 1.
     error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
-    if not public.bounds or not epsilon or (public.epsilon is None and error > USEFUL):
+    # Several label columns keep the scales of their bounds, so there may be nothing to measure.
+    if not values.size or not epsilon or (public.epsilon is None and error > USEFUL):
         why = ""
-        if public.bounds and epsilon:
+        if public.bounds and epsilon and (values.size or not clients):
             why = f", because {clients:,} clients are too few for statistics with noise"
         how = f"Numbers are scaled by their bounds{why}. A run with --example-epsilon refines that."
         return survey, TaskOrigin(kind="public", given=public.checksum), how
@@ -244,7 +274,7 @@ def with_statistics(
 
     columns = Columns(*map(set_scale, survey.columns.columns), missing=survey.columns.missing)
     survey = replace(
-        survey, columns=columns, numbers=survey.numbers if survey.classes else estimate_spread(survey.label)
+        survey, columns=columns, numbers=estimate_spread(survey.label) if survey.is_one_number else survey.numbers
     )
     # `release` is a random id of these noisy statistics.
     origin = TaskOrigin(kind="noise", release=secrets.token_hex(6), noise_multiplier=noise, given=public.checksum)
@@ -294,7 +324,7 @@ def _moments(survey: TableSurvey, public: PublicValues, part: ClientPart) -> npt
             # The input after a number is 1 where its cell was empty.
             numbers.append((column.name, x[x[:, first + 1] == 0, first]))
         first += len(column.scales) + column.gaps
-    if not survey.classes:
+    if survey.is_one_number:
         numbers.append((survey.label, part.y.ravel()))
     moments = np.full((len(numbers), 2), np.nan)
     for row, (name, values) in zip(moments, numbers, strict=True):

@@ -138,6 +138,7 @@ class TableSource(ClientSource):
         declared = self._form.columns.columns if self._form.columns else ()
         dates = [column for column in declared if isinstance(column, Date)]
         del options["sources"]  # the hold-out has it
+        del options["label_columns"]  # they only repeat the task's
         if all(date.day_first == options["day_first"] for date in dates):
             del options["day_first"]  # it changes nothing, so it must not change the data set's id
         description: dict[str, Any] = {
@@ -167,7 +168,7 @@ class TableSource(ClientSource):
         columns = None if inputs is None else inputs.columns
         if columns is not None and not self._form.columns:
             self.columns = columns.names  # the data set remembers the order that the first table has decided
-        clocks = RowClocks(columns, self._form.learned)
+        clocks = RowClocks(columns, (*self._form.learned, *self._form.label_columns))
         are_files = options.client_column is None and options.clients is None
         sources = RowSources(replace(self._hold_out, clients=len(self._tables) if are_files else 1))
         findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), sources, clocks)
@@ -197,7 +198,7 @@ class TableSource(ClientSource):
 
     def list_columns(self) -> Sequence[str]:
         """Return the columns of the first table that are not learned."""
-        learned = {*map(plain, self._form.learned)}
+        learned = {*map(plain, (*self._form.learned, *self._form.label_columns))}
         return [name for name in self._encoder.list_first_names() if plain(name) not in learned]
 
     def read(self, file: Path) -> Table:

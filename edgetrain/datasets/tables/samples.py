@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.options import DataOptions
@@ -24,8 +25,9 @@ from edgetrain.datasets.samples import (
     refuse_small_sample,
 )
 from edgetrain.datasets.tables.files import Tables
-from edgetrain.datasets.tables.public_columns import list_public_columns
-from edgetrain.datasets.tables.survey import Learned, TableSurvey, survey_tables
+from edgetrain.datasets.tables.label_survey import LabelColumn, Learned
+from edgetrain.datasets.tables.public_columns import PublicValues, list_public_columns
+from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
@@ -65,9 +67,10 @@ def survey_sample(
     named_classes = parse_classes(options)
     if named_classes and learned == "numbers":
         raise UsageError("--classes cannot be combined with --learn numbers: expected only one of them")
-    if named_classes:
-        learned = "classes"
-    elif isinstance(declared.get(plain(options.label_column or "")), Number):
+    is_several = len(list_texts(options.label_column)) > 1
+    if named_classes and is_several:
+        raise UsageError("--classes is for one label column: expected --categories NAME=A,B for each of several")
+    if not (named_classes or is_several) and isinstance(declared.get(plain(options.first_label_column or "")), Number):
         learned = learned or "numbers"
     survey = survey_tables(
         tables,
@@ -75,6 +78,7 @@ def survey_sample(
         has_trees=has_trees,
         is_forecast=is_forecast,
         declared=declared,
+        named_classes=named_classes,
         is_sample=True,
         min_group=choose_min_group(origin),
         example_rows=example_rows,
@@ -82,27 +86,23 @@ def survey_sample(
     # Trees need no scales, and a forecast takes its own from each window.
     if survey.unscaled and not (has_trees or is_forecast):
         raise refuse_small_sample(listed(survey.unscaled), f"--bounds {shlex.quote(survey.unscaled[0])}=LOW:HIGH")
-    bounds = public and public.find_bounds(survey.label)
-    if plain(survey.label) in declared and (survey.classes or not bounds):
-        raise UsageError(f"{survey.label} is the label: expected either --classes, or --bounds with --learn numbers")
-    if survey.classes:
-        if learned is None and all(map(is_number, survey.classes)):
-            # This refuses whole numbers that might be either classes or measurements.
-            check_whole_labels(survey.label, Counter(dict(zip(survey.classes, survey.counts, strict=True))))
-        classes = choose_classes(survey.classes, named_classes)
-        survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
-    elif bounds:
-        low = min(bounds.low, survey.numbers.low)
-        numbers = replace(bounds.spread(), low=low, zero_share=survey.numbers.zero_share)
-        survey = replace(survey, numbers=numbers)
-    # If the sample's labels are all equal, they get an assumed deviation. `squares` is the sum of squared differences
-    # from the mean, so with a count of 1 it is the variance.
-    elif (numbers := survey.numbers).is_constant:
-        survey = replace(survey, numbers=replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2))
-    # A forecast's bound gives way for a window with a negative reading, so it may rest on a sample.
-    if not (survey.classes or bounds or is_forecast):
-        survey = replace(survey, numbers=distrust_lowest_label(survey.numbers))
-    known = {*map(plain, (survey.label, *survey.columns.names))}
+    if survey.label_columns:
+        completed = (_complete_one_of_several(one, public, learned) for one in survey.label_columns)
+        survey = replace(survey, label_columns=tuple(completed))
+    else:
+        bounds = public and public.find_bounds(survey.label)
+        if plain(survey.label) in declared and (survey.classes or survey.tags or not bounds):
+            raise UsageError(
+                f"{survey.label} is the label: expected either --classes, or --bounds with --learn numbers"
+            )
+        if survey.tags:
+            survey = replace(survey, tags=choose_classes(survey.tags, named_classes))
+        else:
+            found = LabelColumn(survey.label, survey.classes, survey.why, survey.numbers, survey.counts)
+            label = _complete_label(found, public, learned, named_classes, is_forecast=is_forecast)
+            lacks_classes = len(found.classes) < len(label.classes)
+            survey = replace(survey, classes=label.classes, numbers=label.numbers, lacks_classes=lacks_classes)
+    known = {*map(plain, (*survey.label_names, *survey.columns.names))}
     if unused := [column.name for name, column in declared.items() if name not in known]:
         raise UsageError(
             f"{unused[0]} has bounds or categories, but is no input of the sample: "
@@ -112,6 +112,47 @@ def survey_sample(
     columns = Columns(*widened, missing=survey.columns.missing, with_rare=survey.columns.with_rare)
     # A sample's counts by class say little about the real data, so no class is treated as rare.
     return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=())
+
+
+def _complete_label(
+    label: LabelColumn,
+    public: PublicValues | None,
+    learned: Learned | None,
+    named: Sequence[str] = (),
+    *,
+    is_forecast: bool = False,
+) -> LabelColumn:
+    """Return a sample's label column with the classes that are `named`, or with its `public` categories or bounds."""
+    categories = public.categories if public else {}
+    named = next((values for name, values in categories.items() if plain(name) == plain(label.name)), named)
+    if label.classes:
+        if learned is None and not named and all(map(is_number, label.classes)):
+            # This refuses whole numbers that might be either classes or measurements.
+            check_whole_labels(label.name, Counter(dict(zip(label.classes, label.counts, strict=True))))
+        return replace(label, classes=choose_classes(label.classes, named))
+    numbers = label.numbers
+    if bounds := public and public.find_bounds(label.name):
+        low = min(bounds.low, numbers.low)
+        return replace(label, numbers=replace(bounds.spread(), low=low, zero_share=numbers.zero_share))
+    # If the sample's labels are all equal, they get an assumed deviation. `squares` is the sum of squared differences
+    # from the mean, so with a count of 1 it is the variance.
+    if numbers.is_constant:
+        numbers = replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2)
+    # A forecast's bound gives way for a window with a negative reading, so it may rest on a sample.
+    return replace(label, numbers=numbers if is_forecast else distrust_lowest_label(numbers))
+
+
+def _complete_one_of_several(label: LabelColumn, public: PublicValues | None, learned: Learned | None) -> LabelColumn:
+    """Return one of several label columns as `_complete_label` does. A sample may lack the yes of a rare label."""
+    described = [*map(plain, public.categories)] if public else []
+    if len(label.classes) == 1 and plain(label.name) not in described:
+        if not label.is_flag:
+            raise UsageError(
+                f"the sample has only {label.classes[0]} in {label.name}: "
+                f"expected at least two classes, or --categories {shlex.quote(label.name)}=A,B with the names of all"
+            )
+        return replace(label, classes=("0", "1") if is_number(label.classes[0]) else ("no", "yes"))
+    return _complete_label(label, public, learned)
 
 
 def _widen(column: Column, survey: TableSurvey) -> Column:
@@ -141,6 +182,15 @@ def explain_label(survey: TableSurvey, given: Sequence[str], *, is_scaled: bool 
         return explain_classes(survey.classes, given)
     scale = ", and takes their mean and deviation" if is_scaled else ""
     return f"It learns the labels as numbers{scale} (use --classes to change it)."
+
+
+def explain_unseen_labels(survey: TableSurvey, given: Sequence[str]) -> list[str]:
+    """Return a sentence on the tags or the heads' classes that a sample may lack. `given` are those of `--classes`."""
+    if survey.tags and not given:
+        return ["Examples with other tags will be skipped: if there are more, name all with --classes."]
+    if any(one.classes and not one.is_flag for one in survey.heads):
+        return ["Examples of other classes will be skipped: if there are more, name all with --categories NAME=A,B."]
+    return []
 
 
 def explain_columns(survey: TableSurvey, columns: Sequence[Column]) -> list[str]:

@@ -22,13 +22,12 @@ import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final, Literal
+from typing import Final
 
 import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.phases import track
-from edgetrain.common.text.answers import in_order, one_spelling
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
@@ -38,12 +37,14 @@ from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.holdout.neighbours import is_log
 from edgetrain.datasets.tables.far_values import ColumnEnds
 from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.label_survey import LabelColumn, LabelSurvey, Learned
 from edgetrain.datasets.tables.people import ColumnPeople, People, explain_small_groups
-from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import clip_to_float32, distinct, is_number, read_cell_text
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.cells import clip_to_float32, distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
 from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.survey import (
     HAS_NO_NAME,
     REMEMBERED,
@@ -53,15 +54,11 @@ from edgetrain.inputs.tables.survey import (
     choose_max_categories,
     explain_left_out,
 )
-from edgetrain.inputs.tables.table import Table, index_words
+from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.tags import count_cells, count_tags
 from edgetrain.inputs.tables.values import for_gaps
 from edgetrain.notes import Note, has_code
 
-Learned = Literal["classes", "numbers"]
-#: Whole numbers are classes if there are at most this many different ones.
-MAX_WHOLE: Final = 20
-#: If all labels are capitals of at most this length, such as codes of countries, then `NA` is a class and not a gap.
-CODE: Final = 3
 #: In fewer rows, a column may equal the label by chance.
 MIN_COPIED_ROWS: Final = 30
 #: In a log, a label stays for at least this many rows on average.
@@ -76,9 +73,9 @@ class TableSurvey:
     """What a generated task for tables is made from.
 
     Attributes:
-        label: the name of the column that is learned.
+        label: the name of the column that is learned; the first of several.
         why_column: the reason for taking that column; empty if the user has named it.
-        classes: the label's classes in order, or none if numbers are learned.
+        classes: the label's classes in order, or none if numbers, tags or several columns are learned.
         why: the reason for learning classes or numbers.
         numbers: the statistics of the label's numbers.
         columns: the encoding of the inputs.
@@ -122,6 +119,32 @@ class TableSurvey:
     small_groups: tuple[str, ...] = ()
     #: The column that names the rows' sources, such as their patients.
     source_column: str | None = None
+    #: The tags that the label's cells list, if they do.
+    tags: tuple[str, ...] = ()
+    #: All label columns, if there are several.
+    label_columns: tuple[LabelColumn, ...] = ()
+
+    @property
+    def label_names(self) -> tuple[str, ...]:
+        """The names of the columns that are learned."""
+        return tuple(one.name for one in self.label_columns) or (self.label,)
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        """The labels of a multilabel task: the tags, or the label columns if all have yes and no. Otherwise none."""
+        if self.label_columns and all(one.is_flag for one in self.label_columns):
+            return self.label_names
+        return self.tags
+
+    @property
+    def heads(self) -> tuple[LabelColumn, ...]:
+        """The label columns, if a network needs a head for each."""
+        return () if self.flags else self.label_columns
+
+    @property
+    def is_one_number(self) -> bool:
+        """Whether a single number is learned."""
+        return not (self.classes or self.tags or self.label_columns)
 
 
 def survey_tables(
@@ -131,6 +154,7 @@ def survey_tables(
     has_trees: bool = False,
     is_forecast: bool = False,
     declared: Mapping[str, Column] | None = None,
+    named_classes: Sequence[str] = (),
     is_sample: bool = False,
     min_group: int = limits.MIN_GROUP,
     example_rows: int = 1,
@@ -140,10 +164,11 @@ def survey_tables(
 
     Args:
         tables: the tables, with the user's options.
-        learned: whether the labels are classes or numbers. By default their values decide.
+        learned: whether the labels are classes, numbers or tags. By default their values decide.
         has_trees: whether the model is boosted trees, which far values do not harm, so these are not searched.
         is_forecast: whether the label is also the first input.
         declared: the user's encodings of some columns, by their plain names.
+        named_classes: the classes or tags that the user has named.
         is_sample: whether the tables are only a sample, which may show a single class.
         min_group: the fewest people whose value the task may have.
         example_rows: the consecutive rows that make one example, as in a log's window.
@@ -155,24 +180,22 @@ def survey_tables(
     options = tables.options
     surveys = list[ColumnSurvey]()
     left_out = dict[str, str]()
-    labels = ColumnSurvey(options.label_column or "")
     why_column = ""
     client_names = set[str]()
-    gap_texts = set[str]()
-    label_counts = Counter[str]()
-    unlike_label = set[str]()
+    # For each input, the label columns that it has equalled in all rows so far.
+    copied = dict[str, list[LabelSurvey]]()
     is_logged = False
     ends = defaultdict[str, ColumnEnds](ColumnEnds)
     # The sources of a log's windows are not those of its rows.
     has_rows = example_rows == 1 and not is_forecast
     ids = IdFinder() if has_rows and options.sources is None and options.person_column is None else None
     people = People(min_group, example_rows, options.source_column if has_rows else None)
-    label_people = ColumnPeople(labels, people)
+    label_surveys = [LabelSurvey(name, people) for name in options.label_names or [""]]
+    labels = label_surveys[0].cells
     column_people = dict[str, ColumnPeople]()
     # `names` help the reader to find the header. `USUAL` are common names of a label, such as `target`.
-    reading = replace(options.reading, names=() if options.label_column else USUAL)
-    # For each table: add its clients, its labels, and each input column. `unlike_label` collects the columns that are
-    # not copies of the label, and `ends` the extreme cells of each.
+    reading = replace(options.reading, names=() if options.label_names else USUAL)
+    # For each table: add its clients, its labels, and each input column. `ends` collects the extreme cells of each.
     for client, table in tables.read(reading, Remarks()):
         # These are the places of the columns that the options name as the client's, as ignored, and as kept.
         client_place, ignored, kept = tables.places(table)
@@ -183,19 +206,25 @@ def survey_tables(
                 if place not in (client_place, table.find(SAMPLE_WEIGHT), *ignored)
             ]
             text_places = [table.place(name, "one for --text-column") for name in options.texts]
-            label_place, why_column = _find_label(table, labels.name, places, text_places)
-            labels.name = table.names[label_place]
-            inputs = [position for position in places if position != label_place and table.names[position]]
-            if label_place in text_places:
-                raise DataFileInvalid(
-                    f"--text-column {shlex.quote(labels.name)} names the label: expected another one, or --label-column"
-                )
-            is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, label_place)
+            label_places = []
+            for one in label_surveys:
+                place, why_column = _find_label(table, one.cells.name, places, text_places)
+                one.cells.name = name = table.names[place]
+                if place in text_places:
+                    raise DataFileInvalid(
+                        f"--text-column {shlex.quote(name)} names the label: expected another one, or --label-column"
+                    )
+                if place in label_places:
+                    raise UsageError(f"{option('label_column')} names {name} twice: expected each column once")
+                label_places.append(place)
+            inputs = [position for position in places if position not in label_places and table.names[position]]
+            is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, label_places[0])
             surveys = [
                 ColumnSurvey(table.names[position], position in kept, position in text_places, is_sample)
                 for position in inputs
             ]
             column_people = {survey.name: ColumnPeople(survey, people) for survey in surveys}
+            copied = {one.name: [] if one.is_kept or one.is_text else label_surveys for one in surveys}
             left_out = {
                 table.describe_column(position): Note(
                     HAS_NO_NAME, "unnamed_column", subject=table.name_column(position)
@@ -207,26 +236,17 @@ def survey_tables(
             client_names.add(client)
         else:
             client_names.update(map(read_cell_text, distinct(table.columns[client_place])[0]))
-        label_place = table.place(labels.name, label_remedy())
-        labels.add(table, label_place)
+        place_of = {one: table.place(one.cells.name, label_remedy()) for one in label_surveys}
         if ids is not None:
             ids.add(table, "" if options.clients else client, client_place)
             if not people.has_begun:
                 free = [one.name for one in surveys if not (one.is_kept or one.is_text)]
                 people.column = id_column or ids.find(labels.name, options.ignored, free)
         persons = people.identify(table)
-        label_people.add(table, label_place, persons)
-        if not has_trees:
-            ends[labels.name].add(table, label_place, labels)
-        # Labels are counted only while they are few enough to be classes. A text that the survey has not kept, such as
-        # a gap, adds 0.
-        if len(labels.texts) <= REMEMBERED:
-            texts, codes = index_words(table, label_place)
-            for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
-                label_counts[text] += count * (plain(text) in labels.texts)
-        # `NA` usually marks a gap, but may be a class. `infer_classes` decides that when all labels are known.
-        gap_cells = table.columns[label_place][table.numbers(label_place).gaps]
-        gap_texts.update(map(read_cell_text, distinct(gap_cells)[0]))
+        for one, place in place_of.items():
+            one.add(table, place, persons)
+            if not has_trees:
+                ends[one.cells.name].add(table, place, one.cells)
         # `distinct` returns the different cells, and each row's position among them. So this is a number for each row's
         # client.
         clients = None if client_place is None else distinct(table.columns[client_place])[1]
@@ -236,22 +256,30 @@ def survey_tables(
             column_people[survey.name].add(table, position, persons)
             if not has_trees:
                 ends[survey.name].add(table, position, survey)
-            if survey.is_kept or survey.is_text or not have_equal_cells(table, position, label_place):
-                unlike_label.add(survey.name)
-    if not labels.values:
-        raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
+            copied[survey.name] = [
+                one for one in copied[survey.name] if have_equal_cells(table, position, place_of[one])
+            ]
+    for empty in (one.cells for one in label_surveys if not one.cells.values):
+        raise DataFileInvalid(f"no row has a value in {empty.name or 'a column of labels'}: expected at least one")
+    has_tags = len(label_surveys) == 1 and label_surveys[0].has_tags(learned, named_classes)
+    if has_tags and not has_rows:
+        raise UsageError(
+            f"{labels.name} lists tags, but a window of a log has one label: "
+            "expected --learn classes for a class for each combination, or no --window"
+        )
+    rows = labels.values + labels.gaps if has_tags else min(one.cells.values for one in label_surveys)
     # All tables are read. Now each column proposes its encoding, and the labels become classes or numbers.
     # The words of free text are hashed into this many inputs. Each column of text has one cell for each row.
-    buckets = choose_buckets(labels.values * len(options.texts))
-    max_categories = choose_max_categories(surveys, labels.values, has_trees=has_trees)
+    buckets = choose_buckets(rows * len(options.texts))
+    max_categories = choose_max_categories(surveys, rows, has_trees=has_trees)
     described = _apply_declared(surveys, declared or {})
     proposals = {
         one.name: described.get(one.name)
         or column_people[one.name].protect(_propose_column(one, buckets, max_categories))
         for one in surveys
     }
-    if labels.values >= MIN_COPIED_ROWS:
-        proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
+    if rows >= MIN_COPIED_ROWS:
+        proposals |= {name: "it is a copy of the label" for name, equal in copied.items() if equal}
     source_column = options.source_column if has_rows else None
     if ids is not None:
         free = [one.name for one in surveys if not (one.is_kept or one.name in described)]
@@ -263,6 +291,7 @@ def survey_tables(
                 learned,
                 has_trees=has_trees,
                 declared=declared,
+                named_classes=named_classes,
                 is_sample=is_sample,
                 min_group=min_group,
                 id_column=source_column,
@@ -280,31 +309,35 @@ def survey_tables(
         proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     rare = [name for name, one in column_people.items() if one.has_rare and not isinstance(proposals[name], str)]
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, rare, can_keep=True)
-    classes, why = infer_classes(labels, gap_texts, learned, min_classes=1 if is_sample else 2)
+    min_classes = 1 if is_sample else 2
+    if has_tags:
+        found = [LabelColumn(labels.name, (), "--learn tags" if learned else "its cells combine the same values")]
+    elif len(label_surveys) == 1:
+        found = [label_surveys[0].conclude("classes" if named_classes else learned, min_classes)]
+    else:
+        found = [_conclude_one_of_several(one, learned, declared or {}, min_classes) for one in label_surveys]
     unscaled = [name for name, one in column_people.items() if one.lacks_scale and name in encoding.names]
-    label_numbers = Spread()
-    if not classes:
-        labels.check_sizes()
-        label_numbers = label_people.measure()
     # The user has stated the range of a column with bounds.
     scaled = [one.name for one in encoding.columns if isinstance(one, Number) and one.name not in described]
-    if not classes and plain(labels.name) not in (declared or {}):
-        scaled.append(labels.name)
-        if label_people.lacks_scale and not is_forecast:
-            unscaled.append(labels.name)
+    for column, one in zip(found, label_surveys, strict=True):
+        if not (column.classes or has_tags or plain(column.name) in (declared or {})):
+            scaled.append(column.name)
+            if one.people.lacks_scale and not is_forecast:
+                unscaled.append(column.name)
+    label = found[0] if len(found) == 1 else LabelColumn(labels.name, (), "")
     named_ids = None if source_column in (*proposals, *options.ignored) else source_column
     return TableSurvey(
         labels.name,
         why_column,
-        classes,
-        why,
-        label_numbers,
+        label.classes,
+        label.why,
+        label.numbers,
         encoding,
         left_out,
-        labels.values,
+        rows,
         options.clients or len(client_names),
         # The next two are `counts` and `unused`.
-        count_classes(classes, label_counts),
+        label.counts,
         (
             *(one.name for one in surveys if one.values and one.name in left_out),
             *options.ignored,
@@ -314,14 +347,48 @@ def survey_tables(
         is_log=is_logged,
         is_sample=is_sample,
         # `table` and the positions are those of the last table.
-        is_weighted=table.find(SAMPLE_WEIGHT) not in (None, label_place, *ignored),
+        is_weighted=table.find(SAMPLE_WEIGHT) not in (None, *place_of.values(), *ignored),
         declared=tuple(described),
         constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in (*described, *unscaled)),
         far_values=tuple(filter(None, (ends[name].describe_far_values() for name in scaled))),
         unscaled=tuple(unscaled),
         small_groups=tuple(explain_small_groups(rare, unscaled, people.too_few)),
         source_column=source_column,
+        tags=_list_tags(tables, reading, labels.name, min_classes) if has_tags else (),
+        label_columns=tuple(found) if len(found) > 1 else (),
     )
+
+
+def _conclude_one_of_several(
+    survey: LabelSurvey, learned: Learned | None, declared: Mapping[str, Column], min_classes: int
+) -> LabelColumn:
+    """Return the classes or numbers of one of several label columns. The user may have `declared` which it has."""
+    cells = survey.cells
+    if (column := declared.get(plain(cells.name))) is not None:
+        learned = "numbers" if isinstance(column, Number) else "classes"
+    if survey.has_tags(learned):
+        raise UsageError(
+            f"{cells.name} lists tags, which cannot be learned beside other label columns: expected it as the only "
+            f"{option('label_column')}, or a column of yes and no for each tag, or --learn classes"
+        )
+    # Skipping the empty cells of a column of ticks would leave only the rows that have every label.
+    if cells.gaps and len(cells.words) == 1:
+        raise DataFileInvalid(
+            f"{cells.name} has only {cells.words[0]} and gaps, and a row with a gap in a label is skipped: "
+            "expected yes or no, or 1 or 0, in each row"
+        )
+    return survey.conclude(learned, min_classes)
+
+
+def _list_tags(tables: Tables, reading: Reading, name: str, min_tags: int) -> tuple[str, ...]:
+    """Return the tags in a column. It is read again, because a survey remembers too few of their combinations."""
+    cells = Counter[str]()
+    for _, table in tables.read(reading, Remarks()):
+        cells.update(count_cells(table, table.place(name, label_remedy())))
+    tags = sorted(count_tags(cells), key=lambda tag: (0, len(tag), tag) if tag.isdecimal() else (1, 0, plain(tag)))
+    if not min_tags <= len(tags) <= REMEMBERED:
+        raise DataFileInvalid(f"the number of tags in {name} is {len(tags):,}: expected 2 to {REMEMBERED:,}")
+    return tuple(tags)
 
 
 def _leave_out_ids(
@@ -418,15 +485,6 @@ def have_equal_cells(table: Table, first: int, second: int) -> bool:
     return all(read_cell_text(one) == read_cell_text(other) for one, other in pairs)
 
 
-def count_classes(classes: Sequence[str], counts: Mapping[str, int]) -> tuple[int, ...]:
-    """Return the rows of each class, from the `counts` of the labels' texts. Yes and no may have several spellings."""
-    spellings = one_spelling([*classes, *counts])
-    rows = Counter[str]()
-    for text, count in counts.items():
-        rows[plain(spellings[text])] += count
-    return tuple(rows[plain(spellings[name])] for name in classes)
-
-
 def choose_encoding(
     label: str,
     proposals: Mapping[str, Column | str],
@@ -456,50 +514,3 @@ def choose_encoding(
             fault += f" and {option('categories')}"
         raise DataFileInvalid(fault)
     return Columns(*columns, missing=[*missing], with_rare=with_rare)
-
-
-def infer_classes(
-    labels: ColumnSurvey, gaps: set[str], learned: Learned | None, min_classes: int = 2
-) -> tuple[tuple[str, ...], str]:
-    """Return the classes in order, or none if numbers are learned, and the reason for that choice.
-
-    Words are classes, and so are a few whole numbers.
-
-    Args:
-        labels: the survey of the label's column.
-        gaps: the texts of its cells that were read as gaps. Among short codes in capitals, `NA` becomes a class.
-        learned: the user's choice, if there is one.
-        min_classes: the fewest classes that are accepted.
-    """
-    texts = labels.words
-    has_words = labels.numbers.count < labels.values
-    are_whole = not has_words and all(float(text).is_integer() for text in texts)
-    # The table's own type, such as a categorical of pandas, says that these are classes. Only the reason differs.
-    if learned is None and labels.is_categorical:
-        return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"
-    count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
-    if learned:
-        why = f"--learn {learned}"
-    elif has_words:
-        why = "it has words"
-    elif are_whole:
-        comparison = "at most" if len(texts) <= MAX_WHOLE else "more than"
-        why = f"it has {count} different whole numbers, {comparison} {MAX_WHOLE}"
-    else:
-        why = "it has fractions"
-    # A few words among many different numbers are more likely typos or gaps than classes.
-    is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
-    if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
-        raise DataFileInvalid(
-            f"{labels.word}: expected a number, or --missing with this text if it stands for a gap, or --learn classes"
-        )
-    if learned == "numbers" or (learned is None and not has_words and not (are_whole and len(texts) <= MAX_WHOLE)):
-        return (), why
-    if has_words and "NA" in gaps and all(text.isupper() and len(text) <= CODE for text in texts):
-        texts.append("NA")
-    if not min_classes <= len(texts) <= REMEMBERED:
-        noun = "classes" if len(texts) > 1 else "class"
-        raise DataFileInvalid(
-            f"{labels.name} has {count} {noun}: expected 2 to {REMEMBERED:,}, or another column with --label-column"
-        )
-    return tuple(in_order(texts) if has_words else sorted(texts, key=float)), why

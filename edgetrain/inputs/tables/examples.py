@@ -8,6 +8,7 @@ is a column's position in a table, from 0. In a file without a header, the colum
 A *gap* is a missing value.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Self
@@ -23,9 +24,10 @@ from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
 from edgetrain.inputs.tables.head_labels import extract_head_labels
-from edgetrain.inputs.tables.labels import label_remedy, with_classes, with_numbers
+from edgetrain.inputs.tables.labels import label_remedy, skip_new_classes, with_classes, with_numbers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.tags import skip_new_tags, with_tags
 from edgetrain.notes import Note
 
 
@@ -49,21 +51,41 @@ class Form:
 
     @classmethod
     def create(
-        cls, task: str, kind: Kind, labels: tuple[str, ...], label_column: str | None, columns: Columns | None
+        cls,
+        task: str,
+        kind: Kind,
+        labels: tuple[str, ...],
+        label_column: str | None,
+        columns: Columns | None,
+        heads: tuple[Head, ...] = (),
     ) -> Self:
         """Return the form of the task named `task`.
 
         The labels are read from `label_column`. Without one, each of `labels` is the name of a column, as for a task
-        that predicts several labels or numbers.
+        that predicts several labels or numbers. Several labels in one column are tags.
 
         Raises:
             UsageError: the task predicts several columns, and `label_column` is given, too.
         """
-        if kind != "classification" and len(labels) > 1 and label_column is not None:
+        form = cls(kind, labels, labels if label_column is None else (label_column,), columns, heads)
+        if kind != "classification" and len(labels) > 1 and label_column is not None and not form.has_tags:
+            names = [head.name for head in heads] or labels
             raise UsageError(
-                f"task {task} predicts {len(labels)} columns, {listed(labels)}: {option('label_column')} cannot be used"
+                f"task {task} predicts {len(names)} columns, {listed(names)}: "
+                f"expected {option('label_column')} with all of them, or with none"
             )
-        return cls(kind, labels, labels if label_column is None else (label_column,), columns)
+        return form
+
+    @property
+    def has_tags(self) -> bool:
+        """Whether one column lists the labels that apply to each row."""
+        is_elsewhere = len(self.learned) == 1 and self.learned[0] not in self.labels
+        return self.kind == "multilabel" and len(self.labels) > 1 and is_elsewhere and not self.heads
+
+    @property
+    def label_columns(self) -> tuple[str, ...]:
+        """The names of the label columns as a user gives them. For heads, `learned` has a name for each number."""
+        return tuple(head.name for head in self.heads if head.has_loss) or self.learned
 
     @classmethod
     def from_spec(cls, spec: TaskSpec) -> tuple[Self, Columns]:
@@ -80,7 +102,7 @@ class Form:
         columns = Columns.of_json(spec.input_spec.columns)
         # Without a label column, `create` takes the labels' own names as those of their columns.
         label = spec.input_spec.label_column or ("label" if spec.kind == "classification" else None)
-        return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
+        return cls.create(spec.task, spec.kind, spec.labels, label, columns, spec.heads), columns
 
     def adapt_reading(self, given: Reading) -> Reading:
         """Return the user's options `given`, with what this form expects in a file.
@@ -88,7 +110,7 @@ class Form:
         The expected names of columns help to find the header, and the classes and categories (`words`) help to find the
         file's encoding.
         """
-        names = (*self.learned, *(self.columns.names if self.columns else ()))
+        names = (*self.label_columns, *(self.columns.names if self.columns else ()))
         # If all columns are named by numbers from 1, the training data had no header. The file is then read without
         # one, unless the user says otherwise.
         is_numbered = self.columns is not None and all(name.isdecimal() and int(name) for name in names)
@@ -133,6 +155,8 @@ class Form:
             places = [table.place(name, remedy) for name in self.learned]
             if self.kind == "classification":
                 table, y = with_classes(table, places[0], Classes(self.labels))
+            elif self.has_tags:
+                table, y = with_tags(table, places[0], self.labels)
             else:
                 table, y = with_numbers(table, places)
         # A column `sample_weight` has the examples' weights, unless the task takes it as an input.
@@ -145,6 +169,25 @@ class Form:
             raise DataFileInvalid(f"{table.cell(int(good.argmin()), place)}: expected a number from 0")
         return table, y, weights, [*places, place]
 
+    def locate_classes(self, table: Table) -> dict[int, Classes]:
+        """Return the position of each of the table's label columns that names a class, with its classes."""
+        if self.kind == "classification":
+            named = {self.learned[0]: self.labels}
+        else:
+            named = {head.name: head.labels for head in self.heads if head.is_one_hot and head.has_loss}
+        places = {table.find(name): classes for name, classes in named.items()}
+        return {place: Classes(classes) for place, classes in places.items() if place is not None}
+
+    def skip_new_labels(self, table: Table) -> tuple[Table, Counter[str]]:
+        """Return the table without the rows of classes or tags that the task lacks, and the number of rows of each."""
+        if self.has_tags and (place := table.find(self.learned[0])) is not None:
+            return skip_new_tags(table, place, self.labels)
+        skipped = Counter[str]()
+        for place, classes in self.locate_classes(table).items():
+            table, counts = skip_new_classes(table, place, classes)
+            skipped.update(counts)
+        return table, skipped
+
     def align_new_rows(self, table: Table) -> Table:
         """Return a table for a prediction, with the names of columns that the training data had.
 
@@ -154,13 +197,13 @@ class Form:
         if (
             table.has_header
             or self.columns is None
-            or not all(name.isdecimal() for name in (*self.learned, *self.columns.names))
+            or not all(name.isdecimal() for name in (*self.label_columns, *self.columns.names))
         ):
             return table
         # `numbers` names the training data's columns up to the last one that is used, and `others` is that without the
         # labels' columns. The table is renamed only if it has exactly that many columns.
-        numbers = [str(number + 1) for number in range(max(map(int, (*self.learned, *self.columns.names))))]
-        others = tuple(number for number in numbers if number not in self.learned)
+        numbers = [str(number + 1) for number in range(max(map(int, (*self.label_columns, *self.columns.names))))]
+        others = tuple(number for number in numbers if number not in self.label_columns)
         return replace(table, names=others) if len(table.names) == len(others) else table
 
 

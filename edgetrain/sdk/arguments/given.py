@@ -78,9 +78,9 @@ def gather_arguments(**arguments: Any) -> Given:
     own = {name: arguments.pop(name) for name in OWN_ARGUMENTS.intersection(arguments)}
     own["data"], options = merge_options(own.get("data"), arguments)
     label: Any = options.label_column
-    if not isinstance(label, str | None):  # only DataFrames can have several, so `DataOptions` has no place for them
+    if not isinstance(label, str | None):
         own["label_columns"] = tuple(label)
-        options = replace(options, label_column=None)
+        options = replace(options, label_column=[*label] or None)
     check_pairs(options)
     if own.get("test") is not None:
         for name in ("public_test", "test_clients"):
@@ -113,9 +113,6 @@ def refuse(given: Given, names: Collection[str], what: str) -> None:
 
 def refuse_other_options(given: Given, taken: Collection[str], what: str) -> None:
     """Raise `UsageError` if a data option is set that is not `taken`. `what` says with what it cannot be combined."""
-    names = given.options.given()
-    if given.label_columns:
-        names.append("label_column")
-    for name in names:
+    for name in given.options.given():
         if name not in taken:
             raise UsageError(f"{flag(name)} cannot be combined with {what}")

@@ -34,7 +34,7 @@ class EvaluateOptions(TypedDict, total=False):
     leaf: Path | str | None
     npz: Path | str | None
     csv: Path | str | Frames | None
-    label_column: str | None
+    label_column: list[str] | str | None
     client_column: str | None
     missing: list[str] | str | None
     header: bool | None

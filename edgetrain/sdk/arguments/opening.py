@@ -148,8 +148,6 @@ def resolve_file_options(given: Given) -> DataOptions:
 
     If the call has its own test set, no share is held out, unless the call asks for one.
     """
-    if given.label_columns:
-        raise UsageError("label_column is a list: expected one name for data in files; the task names several columns")
     options = detect_format(given.options, lambda: None if is_new_task(given.task) else resolve_task(given, None))
     if given.test is None or options.test_share is not None or options.dataset is not None:
         return options

@@ -43,8 +43,8 @@ def convert_series(given: Given) -> Given:
     if not parts or not all(map(is_series, parts.values())) or not _is_one_series(given):
         return given
     # The name comes from the option; for a new task or a model from the Series, if all agree; or else from the task.
-    if given.options.label_column is not None:
-        name = given.options.label_column
+    if given.options.first_label_column is not None:
+        name = given.options.first_label_column
     elif is_new_task(given.task) or is_model(given.task):
         names = {part.name for part in parts.values()}
         name = str(names.pop() or "value") if len(names) == 1 else "value"
@@ -61,8 +61,8 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
     of tables knows. For a table's generated task, each pair `(x, y)` is joined into one DataFrame of raw rows.
     """
     parts = name_parts(given.data)
-    # `label_columns` is set if the user names several label columns, which only the reader of arrays supports.
-    if not parts or given.label_columns:
+    # A list of label columns gives a Keras model the names of its labels, which only the reader of arrays supports.
+    if not parts or (given.label_columns and is_model(given.task)):
         return None
     if all(map(is_pair, parts.values())) and (label := name_pair_labels(given, [*parts.values()])):
         return {name: join_columns(name, part, label) for name, part in parts.items()}
@@ -92,7 +92,7 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
         if given.model is None and (not is_table or str(given.task).endswith(".py")):
             return None
         # `Task.label_column` is the default name.
-        return given.options.label_column or Task.label_column
+        return given.options.first_label_column or Task.label_column
     task = resolve_task(given, None)
     if (columns := columns_of(task)) is None:
         return None
@@ -100,7 +100,7 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
     file = file_of_task(task)
     takes_rows = isinstance(task.learner, Trees) or (file is not None and is_generated(file))
     if takes_rows and (are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs)):
-        return given.options.label_column or find_label_column(task)
+        return given.options.first_label_column or find_label_column(task)
     return None
 
 

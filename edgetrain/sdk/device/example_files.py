@@ -23,6 +23,7 @@ from PIL import Image
 from edgetrain.clients.device.keeping import name_class_folders
 from edgetrain.common.array_types import Array
 from edgetrain.common.bounded_reads import read_file_or_pipe
+from edgetrain.common.options import list_texts
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.paths import from_home
@@ -279,7 +280,7 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
     """Return a table as one CSV file. `labels`, if there are any, become a further column."""
     columns = [(name, cells.tolist()) for name, cells in zip(table.names, table.columns, strict=True)]
     if labels is not None:
-        label_column = settings.label_column or _name_label_column(predictor)
+        label_column = _name_label_column(list_texts(settings.label_column) or _list_label_columns(predictor))
         if plain(label_column) in map(plain, table.names):
             raise InputInvalid(f"the rows have their labels in the column {label_column}: leave out the argument")
         columns.append((label_column, _list_labels(labels, len(table))))
@@ -300,15 +301,17 @@ def _write_table(table: Table, labels: Any, predictor: Predictor | None, setting
     return ExampleFiles("csv", files) if may_be_log else ExampleFiles("csv", files, len(table), header)
 
 
-def _name_label_column(predictor: Predictor | None) -> str:
+def _list_label_columns(predictor: Predictor | None) -> tuple[str, ...]:
     if predictor is None:
         raise InputInvalid(
             "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, "
             "under that name"
         )
-    # `learned` has the names of the columns with the labels. `form` describes the task's tables, and is None if the
-    # task declares no columns.
-    learned = (predictor.label_column,) if predictor.form is None else predictor.form.learned
+    # `form` describes the task's tables, and is None if the task declares no columns.
+    return (predictor.label_column,) if predictor.form is None else predictor.form.label_columns
+
+
+def _name_label_column(learned: Sequence[str]) -> str:
     if len(learned) > 1:
         raise InputInvalid(f"the task predicts {listed(learned)}: put the labels into the rows, under these names")
     return learned[0]

@@ -9,7 +9,7 @@ from pathlib import Path
 from edgetrain.contracts import Description
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.descriptions import propose_task_source
-from edgetrain.datasets.tables.survey import Learned
+from edgetrain.datasets.tables.label_survey import Learned
 from edgetrain.errors import UsageError
 from edgetrain.tasks.files.new_task import write_new
 from edgetrain.tasks.registry import choose_new_task_file

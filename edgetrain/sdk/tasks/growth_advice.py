@@ -84,7 +84,8 @@ class TaskData:
                 with suppress(UsageError):  # the first refusal is raised below
                     growth = self.find_growth()
             # New columns and categories alone do not make an import fail, so they explain only a contradiction.
-            if growth.classes or growth.gone or growth.incomplete or (is_contradiction and describe_growth(growth)):
+            has_classes = growth.classes or growth.head_classes
+            if has_classes or growth.gone or growth.incomplete or (is_contradiction and describe_growth(growth)):
                 # The message is changed in place, so that the error keeps its class.
                 error.args = (f"{reason}. {self.advise(growth)}",)
             raise
@@ -183,6 +184,10 @@ def describe_growth(growth: Growth) -> str:
     parts = [
         _list_names("the new class", "the new classes", classes),
         *(
+            f"{_list_names('the new class', 'the new classes', [*map(repr, values)])} of {name}"
+            for name, values in growth.head_classes.items()
+        ),
+        *(
             f"{_list_names('the new category', 'the new categories', [*map(repr, values)])} of {name}"
             for name, values in growth.categories.items()
         ),
@@ -221,7 +226,7 @@ def describe_edits(task: Task, file: Path, growth: Growth) -> str:
         if kind in wording:
             steps.append(wording[kind])
     advice = f"In {file}, {'; '.join([*steps, *rest])}"
-    if growth.classes:
+    if growth.classes or growth.head_classes:
         advice += ". The model needs an output for each class"
     return advice
 

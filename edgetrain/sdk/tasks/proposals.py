@@ -200,7 +200,12 @@ def check_learned(task: "Task", options: DataOptions) -> None:
     """Refuse a `--learn` that contradicts an existing task."""
     from edgetrain.tasks.base import advise_generating
 
-    if options.learn is not None and (options.learn == "numbers") != (task.kind == "regression"):
+    fitting = ["numbers" if task.kind == "regression" else "classes"]
+    if task.kind == "multilabel" and task.input_spec.label_column is not None:
+        fitting = ["tags"]
+    elif any(head.kind == "classification" for head in task.output_heads):
+        fitting.append("classes")
+    if options.learn not in (None, *fitting):
         raise UsageError(f"--learn is only for new tasks: task {task.name} exists already. {advise_generating(task)}")
 
 

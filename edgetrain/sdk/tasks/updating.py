@@ -63,7 +63,7 @@ def update_task(
     task: str | os.PathLike[str],
     *,
     data: Any = None,
-    label_column: str | None = None,
+    label_column: Sequence[str] | str | None = None,
     client_column: str | None = None,
     ignore_column: Sequence[str] | str | None = None,
     text_column: Sequence[str] | str | None = None,
@@ -149,7 +149,7 @@ def _update_file(data: TaskData, note: Callable[[str], None], *, dry_run: bool) 
     return TaskUpdateDocument(
         task=task.name,
         file=str(file),
-        classes=tuple(growth.classes),
+        classes=(*growth.classes, *(name for new in growth.head_classes.values() for name in new)),
         categories={name: tuple(values) for name, values in growth.categories.items()},
         columns=tuple(column.name for column in growth.columns),
         removed_columns=growth.gone,
@@ -192,14 +192,18 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
     # These are new columns whose cells do not show their type. Each comes with the text of its refusal.
     if growth.unclear:
         raise DataFileInvalid(". ".join(growth.unclear.values()))
-    for name, values in (("the label", [*growth.classes]), *categories.items()):
+    for name, values in (("the label", [*growth.classes]), *growth.head_classes.items(), *categories.items()):
         # This is the number of different words that the survey for a new task remembers of a column.
         if len(values) > REMEMBERED:
             raise DataFileInvalid(f"{name} has {len(values):,} new values: expected at most {REMEMBERED:,}")
     # The data have something new, but a task from public values gets nothing of it. That is an error if they have new
     # classes, or if the user has named no values at all. All that follows are notes.
     if has_public_values(task) and describe_growth(in_data) and not (describe_growth(growth) or ignored):
-        if in_data.classes or (options.classes, options.bounds, options.categories) == (None, None, None):
+        if (
+            in_data.classes
+            or in_data.head_classes
+            or (options.classes, options.bounds, options.categories) == (None, None, None)
+        ):
             raise UsageError(data.advise(in_data))
         note(data.advise(in_data))
     if growth.with_rare:
@@ -247,17 +251,26 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
     # Names are compared in their `plain` form, which ignores letter case and extra spaces.
     inputs = {plain(column.name): column for column in task_columns.columns} if task_columns else {}
     # In a regression, `labels` has the name of the column to predict.
-    label = options.label_column or (task.label_column if task.kind == "classification" else task.labels[0])
+    own = task.label_column if task.kind == "classification" else task.input_spec.label_column or task.labels[0]
+    label = options.first_label_column or own
+    # If there are several label columns, each of them has its classes.
+    heads = {plain(head.name): head for head in task.output_heads}
+    has_columns = task.kind != "classification" and len(task.labels) > 1 and task.input_spec.label_column is None
+    several = {*heads, *map(plain, task.labels)} if has_columns else set()
+    head_classes = {**growth.head_classes}
     categories = {**growth.categories}
     columns = dict[str, Column]()
     scaled = list[str]()
     # A named column is the label, a new input, or an existing input. An existing one can only get more categories.
     for column in described:
         old = inputs.get(plain(column.name))
-        if plain(column.name) == plain(label):
+        if plain(column.name) in (several or [plain(label)]):
             if isinstance(column, Text):
-                raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another column")
-            classes = tuple(column.values) if isinstance(column, Category) else classes
+                raise UsageError(f"--text-column {shlex.quote(column.name)} names the label: expected another column")
+            if isinstance(column, Category) and not several:
+                classes = tuple(column.values)
+            elif isinstance(column, Category) and (head := heads.get(plain(column.name))) and head.is_one_hot:
+                head_classes[head.name] = _list_new(column.values, head.labels)
         elif old is None:
             # If the data have shown the same new column, theirs is kept in place of a bare `--text-column`.
             if not isinstance(column, Text) or _list_new([column.name], [one.name for one in growth.columns]):
@@ -270,6 +283,8 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
             scaled.append(old.name)
     if scaled:
         note(f"These columns keep their scales, whatever their --bounds: {listed(scaled)}.")
+    if classes and several:
+        raise UsageError(f"task {task.name} has several label columns: expected --categories NAME=A,B, not --classes")
     if classes and task.kind == "regression":
         raise UsageError(f"task {task.name} predicts numbers: expected no --classes")
     # The named classes that the task lacks, each with its number of examples in the data, or 0.
@@ -277,6 +292,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
     return replace(
         growth,
         classes=named if classes else growth.classes,
+        head_classes={name: new for name, new in head_classes.items() if new},
         categories=categories,
         columns=tuple(({plain(one.name): one for one in growth.columns} | columns).values()),
         unclear={name: why for name, why in growth.unclear.items() if plain(name) not in columns},
@@ -325,6 +341,8 @@ def _check_edited(source: TaskFile, file: Path, task: Task, growth: Growth) -> N
                 edited = task_of_file(Path(trial.name))
     except TaskInvalid as error:
         raise TaskInvalid(str(error).replace(trial.name, "the updated file")) from error
+    if growth.head_classes:  # loading has compared each head's classes with its outputs
+        return
     if edited.labels != (*task.labels, *growth.classes):
         raise TaskInvalid(f"add {listed([*growth.classes])} at the end of `labels`")
     if growth.classes and count_outputs(edited) != len(edited.labels):

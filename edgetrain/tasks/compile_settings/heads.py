@@ -106,7 +106,8 @@ def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> 
         head_labels = labels.get(head.name, labels.get(at))
         named.append(head if head_labels is None else _rename(head, head_labels))
         if head_labels is not None and len(head_labels) == head.size:
-            row[place] = [f"{head.name}_{label}" for label in head_labels]
+            is_own_name = [*head_labels] == [head.name]
+            row[place] = head_labels if is_own_name else [f"{head.name}_{label}" for label in head_labels]
     return {"output_heads": tuple(named), "labels": tuple(row)}
 
 

@@ -313,7 +313,10 @@ def _check_and_create(task_class: type[Task], where: str) -> Task:
                 "expected Input((columns.width,))"
             )
         task_class.input_spec = task_class.input_spec.changed(columns=columns.to_json())
-        if task_class.kind == "classification" and task_class.label_column != Task.label_column:
+        # A multilabel task has a column for each label, unless it names one with tags, which may also be `label`.
+        is_named = any("label_column" in vars(parent) for parent in task_class.__mro__ if parent is not Task)
+        has_tags = task_class.kind == "multilabel" and is_named and not task_class.output_heads
+        if has_tags or (task_class.kind == "classification" and task_class.label_column != Task.label_column):
             task_class.input_spec = task_class.input_spec.changed(label_column=task_class.label_column)
     _record_input_kind(task_class, where)
     complaint = complaint_about(task_class)
