@@ -107,7 +107,7 @@ def describe(
         str | None, typer.Option(metavar="A,B,...", help="The sites to ask.", show_default="all of the task")
     ] = None,
     label_column: Annotated[
-        str | None,
+        list[str] | None,
         typer.Option(
             metavar="NAME", help="Also write the task's file, TASK.py, which predicts this column.", show_default=False
         ),
@@ -133,9 +133,10 @@ def describe(
     over all sites and without small groups.
     """
     from edgetrain.cli.display.description_table import show_description
-    from edgetrain.sdk.sites.tasks import choose_task_file
+    from edgetrain.sdk.sites.tasks import choose_task_file, require_one_label
 
-    if label_column is not None:
+    label = require_one_label(label_column) if label_column else None
+    if label is not None:
         choose_task_file(task)  # refuses a task that exists already, before the sites are asked
     elif learn or model:
         raise UsageError(f"--{'learn' if learn else 'model'} is given without a column: expected --label-column, too")
@@ -145,8 +146,8 @@ def describe(
         console.emit(description)
     else:
         show_description(description)
-    if label_column is not None:
-        file = operator.write_task(task, description, label_column=label_column, learn=learn, model=model)
+    if label is not None:
+        file = operator.write_task(task, description, label_column=label, learn=learn, model=model)
         console.note(
             f"Wrote {file}. `edgetrain sites program --task {shlex.quote(str(file))}` builds it, and prints the hash "
             "that the owners approve."

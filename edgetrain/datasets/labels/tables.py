@@ -8,6 +8,7 @@ its last parts, such as `cats/1.jpg`. A *word* is a cell that is neither empty n
 validation or test set. Names are compared by `plain`, which ignores letter case and extra spaces.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -27,6 +28,7 @@ from edgetrain.inputs.tables.persons import person_id
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.tags import are_tags
 
 #: The usual names of a column with labels.
 LABEL_COLUMNS: Final = (*USUAL, "category")
@@ -167,7 +169,14 @@ def label_by_tables(
         first, *rest = (_read_column(folder, tables, column, options) for column in columns)
         # One column may have the classes' numbers, and another their names. The names are preferred.
         if all(map(first.has_same_classes, rest)):
-            return min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
+            labelling = min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
+            if not classes and are_tags(Counter(one.label for one in labelling.labels.values())):
+                raise DataFileInvalid(
+                    f"{largest.path} lists tags for its files ({listed(sorted(labelling.list_classes()))}), but a file "
+                    "has one class: expected a column of yes and no for one tag, or each combination as one name, "
+                    "such as a+b"
+                )
+            return labelling
     raise UnclearLabels(
         f"{largest.path} lists the files, but does not show which column has their classes: expected "
         f"{option('label_column')} with one of {listed(columns) or 'its columns'}"

@@ -52,6 +52,7 @@ from edgetrain.inputs.tables.dates import START, choose_zone, parse_zone
 from edgetrain.inputs.tables.labels import choose_label
 from edgetrain.inputs.tables.marks import WrittenMarks
 from edgetrain.inputs.tables.survey import ROUNDING, ColumnSurvey, Spread
+from edgetrain.inputs.tables.tags import are_tags
 
 Tally = npt.NDArray[np.int64]
 #: Kinds of columns that have a mean, and those that get a histogram.
@@ -453,6 +454,11 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
         survey = ColumnSurvey(label.name, values=label.values, numbers=_spread(label), word=f"{label.name} has words")
         survey.numbers.count = label.values if label.kind == "codes" else 0
         survey.texts = {plain(word): word for word in label.words}
+        if learn is None and are_tags(label.words):
+            raise UsageError(
+                f"{label.name} lists tags, and the sites name only their frequent combinations: "
+                "expected `edgetrain tasks new` with --sample, or --learn classes for a class for each combination"
+            )
         return infer_classes(survey, set(), learn)
     why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
     if learn == "classes":

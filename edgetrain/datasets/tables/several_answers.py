@@ -78,10 +78,8 @@ def explain_answers(survey: TableSurvey, *, can_learn: bool) -> tuple[str, str]:
         )
     content = "They contain yes and no, so the task is multilabel"
     if survey.heads:
-        kinds = [f"{len(one.classes)} classes" if one.classes else "numbers" for one in survey.heads]
-        content = (
-            f"They contain {listed([f'{kind} in {one.name}' for kind, one in zip(kinds, survey.heads, strict=True)])}"
-        )
+        kinds = [f"{f'{len(one.classes)} classes' if one.classes else 'numbers'} in {one.name}" for one in survey.heads]
+        content = f"They contain {listed(kinds)}"
     return (
         f"The label columns are {listed(survey.label_names)}",
         f"{content}. A row with a gap in any of them is skipped",

@@ -33,12 +33,13 @@ def split_tags(text: str, known: Collection[str] = ()) -> list[str]:
         parts = [single or double for single, double in QUOTED.findall(text)]
     else:
         is_list = text[:1] + text[-1:] in ("[]", "{}")
-        parts = (text[1:-1] if is_list else text).split(_find_separator(text))
+        parts = (text[1:-1] if is_list else text).split(SEPARATORS[_rank_separator(text)])
     return [" ".join(part.split()) for part in parts if plain(part)]
 
 
-def _find_separator(text: str) -> str:
-    return next((separator for separator in SEPARATORS if separator in text), SEPARATORS[-1])
+def _rank_separator(text: str) -> int:
+    """Return the position of the first of `SEPARATORS` that the text has, or else that of the last."""
+    return next((rank for rank, separator in enumerate(SEPARATORS) if separator in text), len(SEPARATORS) - 1)
 
 
 def are_tags(counts: Mapping[str, int]) -> bool:
@@ -80,13 +81,11 @@ def count_cells(table: Table, place: int) -> Counter[str]:
 
 
 def count_tags(cells: Mapping[str, int], labels: Iterable[str] = ()) -> Counter[str]:
-    """Return the number of rows with each tag, from those with each text. Tags are spelt as among `labels`, if there."""
+    """Return the number of rows with each tag, from those with each text. Known tags are spelt as in `labels`."""
     spellings = {plain(label): label for label in labels}
     counts = Counter[str]()
     # In this order, `Smith, John` is known as one tag from `Smith, John;Lee` before it is met alone.
-    for text in sorted(
-        cells, key=lambda text: (not QUOTED_LIST.fullmatch(text), SEPARATORS.index(_find_separator(text)))
-    ):
+    for text in sorted(cells, key=lambda text: -1 if QUOTED_LIST.fullmatch(text) else _rank_separator(text)):
         for tag in {spellings.setdefault(plain(tag), tag) for tag in split_tags(text, spellings)}:
             counts[tag] += cells[text]
     return counts

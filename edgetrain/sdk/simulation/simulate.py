@@ -102,7 +102,7 @@ def simulate(
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
         program_batch: How many examples a Keras model computes at once. Default: 20.
             With `BatchNormalization`, set it to `batch_size`.
-        label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
+        label_column: A table's column with the labels, or several. Default: `label`.
         client_column: A table's column with the client of each row.
         text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
         window: For a new task from logs or sound: the length of an example, such as `"2.56s"` or `"30rows"`.

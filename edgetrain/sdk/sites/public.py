@@ -286,7 +286,7 @@ class Sites:
         self,
         task: str | Path,
         *,
-        label_column: str,
+        label_column: Sequence[str] | str,
         classes: Sequence[str] | None = None,
         bounds: Mapping[str, tuple[float, float]] | None = None,
         categories: Mapping[str, Sequence[str]] | None = None,
@@ -300,7 +300,7 @@ class Sites:
 
         Args:
             task: The task's name, for `NAME.py` in the current folder; or the file, which must not exist.
-            label_column: The column to predict.
+            label_column: The column to predict, or several.
             classes: Its classes. A label that is a number has `bounds` instead.
             bounds: The usual range of each column of numbers.
             categories: The values of each column of words.
@@ -321,7 +321,7 @@ class Sites:
         texts = text_column if isinstance(text_column, str) else [*text_column]
         gaps = missing if isinstance(missing, str) else [*missing]
         options = DataOptions(
-            label_column=label_column,
+            label_column=label_column if isinstance(label_column, str) else [*label_column],
             classes=classes,
             bounds=bounds,
             categories=categories,

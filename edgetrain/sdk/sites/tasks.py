@@ -4,8 +4,10 @@ A *site* is an organisation that trains on its own data, which the operator neve
 columns of all sites' tables together, and is enough to generate the task's Python file.
 """
 
+from collections.abc import Sequence
 from pathlib import Path
 
+from edgetrain.common.options import list_texts
 from edgetrain.contracts import Description
 from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.descriptions import propose_task_source
@@ -27,6 +29,17 @@ def choose_task_file(task: str) -> Path:
     return file
 
 
+def require_one_label(label_column: Sequence[str] | str) -> str:
+    """Return the label column of a task from the sites' description. Raises `UsageError` for several."""
+    names = list_texts(label_column)
+    if len(names) != 1:
+        raise UsageError(
+            f"--label-column names {len(names)} columns, and a task from the sites' description predicts one: "
+            "expected `edgetrain tasks new` with --sample, or with --bounds and --categories"
+        )
+    return names[0]
+
+
 def write_task(
     description: Description, file: Path, label_column: str, learn: Learned | None, model: str | None = None
 ) -> list[str]:
@@ -38,7 +51,7 @@ def write_task(
     Raises:
         UsageError: the label column cannot be learned, or the file cannot be written.
     """
-    source, reasons = propose_task_source(description, label_column, learn, model)
+    source, reasons = propose_task_source(description, require_one_label(label_column), learn, model)
     write_new(file, source)
     # A site's policy lists in `shares` what may leave the site. Trees send sums over examples, which it has to allow.
     if model == Trees.name and not description.shares_sums:

@@ -120,6 +120,8 @@ def _get_named_kind(name: str) -> InputKind:
 def _choose_kind_without_sample(name: str | None, options: DataOptions, *, public: bool) -> InputKind:
     """Return the kind of input of a task from options alone, or raise `UsageError` for an option without effect."""
     needing = ["public"] if public else [one for one in options.given() if one in NEEDING_SAMPLE]
+    if options.learn == "tags" and not public:  # nothing else says that the `--classes` are tags
+        needing.remove("learn")
     if needing:
         raise UsageError(f"{flag(needing[0])} is about a sample: expected --sample with a small file or folder, too")
     # Without --input, the task takes tables, or logs if an option such as --window says so. Both are read from CSV.
