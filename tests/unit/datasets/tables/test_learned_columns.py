@@ -104,6 +104,6 @@ def test_what_cannot_be_learned_is_refused(tmp_path, text, task, message):
 
 def test_several_columns_have_their_own_names(tmp_path):
     with pytest.raises(
-        UsageError, match="task mail predicts 2 columns, urgent, billing: --label-column cannot be used"
+        UsageError, match="task mail predicts 2 columns, urgent, billing: expected --label-column with all of them"
     ):
-        read(tmp_path, "a\n", Mail(), "label")
+        read(tmp_path, "a\n", Mail(), "urgent")
