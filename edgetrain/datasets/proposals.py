@@ -221,8 +221,8 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
         survey = replace(survey, counts=())
     # Local epochs distort the probabilities of rare classes if clients have different shares of them, as with --alpha.
     # Real clients, whose rows may differ in any way, need `fedsgd` too. Only clients among which Edgetrain has divided
-    # the rows (`is_divided`), and which have no rare classes, do not.
-    needs_fedsgd = has_rare_classes(survey.counts) or not survey.is_divided
+    # the rows (`is_divided`), and which have no rare classes, do not. Among several labels, some are usually rare.
+    needs_fedsgd = has_rare_classes(survey.counts) or bool(survey.flags) or not survey.is_divided
     has_fedsgd = knows_rows and needs_fedsgd and survey.clients > 1
     network = _choose_network(survey, knows_rows=knows_rows)
     if knows_rows:
