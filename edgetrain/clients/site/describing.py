@@ -39,7 +39,7 @@ from edgetrain.contracts.sites.descriptions import (
 )
 from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.one_client import for_the_owner
-from edgetrain.datasets.tables.survey import MAX_WHOLE
+from edgetrain.datasets.tables.label_survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid, WorkRefused
 from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
 from edgetrain.inputs.tables.cells import distinct, is_number, spell_number

@@ -247,7 +247,7 @@ def _hide_clock(logs: Logs, clock: Clock, *, is_forecast: bool) -> Logs:
     ignored.extend(name for name in logs.series_columns if name != logs.options.client_column)
     options = logs.options
     if options.sources is None and not is_forecast:
-        taken = [*ignored, *options.kept, *filter(None, [options.first_label_column, options.client_column])]
+        taken = [*ignored, *options.kept, *filter(None, [options.label_column, options.client_column])]
         ignored += [name for log in islice(read_logs(logs), 1) for name in list_id_columns(log, taken)]
     hidden = copy(logs)
     hidden.options = replace(logs.options, ignored=tuple(ignored))
