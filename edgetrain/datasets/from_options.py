@@ -15,7 +15,7 @@ data, and so has no task yet, calls `open_named_data` or `open_sample`.
 The readers are imported on use, so that one kind of data does not load the libraries of all others.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import INPUT_OPTIONS
 from edgetrain.common.text.paths import from_home
@@ -69,7 +70,9 @@ def choose_source(
     hold_out = choose_hold_out(options, seed)
     classes = parse_classes(options)
     # Some tasks take their classes from the data. For any other, `--classes` may only repeat the task's own.
-    if classes and not task.takes_labels():
+    if classes and _are_of_label_columns(classes, task):
+        options = replace(options, classes=None)
+    elif classes and not task.takes_labels():
         if {*classes} != {*task.labels}:
             raise refuse_option_of_new_task(
                 task,
@@ -87,6 +90,13 @@ def choose_source(
         return _open_boxes(options, task, seed, hold_out, reporter)
     folder = open_named_data(options, seed, task=task, frames=frames)
     return _add_public_test(task, open_source(folder, options, task), options)
+
+
+def _are_of_label_columns(classes: Sequence[str], task: Task) -> bool:
+    """Return whether these are the classes of one of a task's several label columns: a head's, or yes and no."""
+    if task.kind == "multilabel" and task.input_spec.label_column is None:
+        return len(answers_among(classes)) == len(classes)
+    return any({*classes} == {*head.labels} for head in task.output_heads)
 
 
 def open_source(folder: "Folder", options: OptionFields, task: Task) -> ClientSource:

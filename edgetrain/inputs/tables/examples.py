@@ -24,10 +24,10 @@ from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
 from edgetrain.inputs.tables.head_labels import extract_head_labels
-from edgetrain.inputs.tables.labels import label_remedy, skip_new_classes, with_classes, with_numbers
+from edgetrain.inputs.tables.labels import label_remedy, skip_new_classes, with_classes, with_numbers, with_tags
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
-from edgetrain.inputs.tables.tags import skip_new_tags, with_tags
+from edgetrain.inputs.tables.tags import skip_new_tags
 from edgetrain.notes import Note
 
 

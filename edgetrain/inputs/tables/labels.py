@@ -17,11 +17,12 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import same_answers
 from edgetrain.common.text.classes import Classes
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_too_large, read_cell_text
 from edgetrain.inputs.tables.table import Table, count_words, index_words
+from edgetrain.inputs.tables.tags import index_texts, split_tags
 from edgetrain.notes import Note
 
 #: Usual names of the column, the most likely first.
@@ -47,7 +48,10 @@ def with_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Arr
     if wrong.any():
         row = int(wrong.argmax())
         label = read_cell_text(table.columns[place][row : row + 1].tolist()[0])
-        raise DataFileInvalid(f"{table.where}, {table.unit} {table.lines[row]} {classes.refusal(label)}{table.doubt}")
+        refusal = classes.refusal(label)
+        if len(tags := split_tags(label)) > 1 and {*map(plain, tags)} <= {*map(plain, classes.names)}:
+            refusal += "; several in one cell need a new task, with --learn tags"
+        raise DataFileInvalid(f"{table.where}, {table.unit} {table.lines[row]} {refusal}{table.doubt}")
     return table.drop_rows(numbers < 0, WITHOUT_LABEL), numbers[numbers >= 0]
 
 
@@ -85,6 +89,25 @@ def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table,
     if not counts or is_garbled or len(classes.find_new([*known, *counts])) < len(counts):
         return table, Counter()
     return table.rows(~unknown), counts
+
+
+def with_tags(table: Table, place: int, labels: Sequence[str]) -> tuple[Table, Array]:
+    """Return the rows that have a label, and a 1 or a 0 for each of their `labels`, [rows, labels].
+
+    Raises:
+        DataFileInvalid: a tag is not among the `labels`.
+    """
+    texts, codes = index_texts(table, place)
+    numbers = {plain(label): number for number, label in enumerate(labels)}
+    flags = np.zeros((len(texts), len(labels)), np.float32)
+    for code, text in enumerate(texts):
+        for tag in split_tags(text or "", numbers):
+            if (number := numbers.get(plain(tag))) is None:
+                cell = table.cell(int((codes == code).argmax()), place)
+                raise DataFileInvalid(f"{cell}: expected tags among {listed(labels)}{table.doubt}")
+            flags[code, number] = 1
+    unlabelled = np.array([text is None for text in texts], bool)[codes]
+    return table.drop_rows(unlabelled, WITHOUT_LABEL), flags[codes[~unlabelled]]
 
 
 def with_numbers(table: Table, places: Sequence[int]) -> tuple[Table, Array]:

@@ -12,10 +12,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.names import listed, plain
-from edgetrain.errors import DataFileInvalid
+from edgetrain.common.text.names import plain
 from edgetrain.inputs.tables.cells import distinct, is_gap, is_number, read_cell_text
-from edgetrain.inputs.tables.labels import WITHOUT_LABEL
 from edgetrain.inputs.tables.table import Table
 
 SEPARATORS: Final = ";|,"
@@ -91,28 +89,9 @@ def count_tags(cells: Mapping[str, int], labels: Iterable[str] = ()) -> Counter[
     return counts
 
 
-def with_tags(table: Table, place: int, labels: Sequence[str]) -> tuple[Table, Array]:
-    """Return the rows that have a label, and a 1 or a 0 for each of their `labels`, [rows, labels].
-
-    Raises:
-        DataFileInvalid: a tag is not among the `labels`.
-    """
-    texts, codes = _index_texts(table, place)
-    numbers = {plain(label): number for number, label in enumerate(labels)}
-    flags = np.zeros((len(texts), len(labels)), np.float32)
-    for code, text in enumerate(texts):
-        for tag in split_tags(text or "", numbers):
-            if (number := numbers.get(plain(tag))) is None:
-                cell = table.cell(int((codes == code).argmax()), place)
-                raise DataFileInvalid(f"{cell}: expected tags among {listed(labels)}{table.doubt}")
-            flags[code, number] = 1
-    unlabelled = np.array([text is None for text in texts], bool)[codes]
-    return table.drop_rows(unlabelled, WITHOUT_LABEL), flags[codes[~unlabelled]]
-
-
 def skip_new_tags(table: Table, place: int, labels: Sequence[str]) -> tuple[Table, Counter[str]]:
     """Return the table without the rows of tags that the task lacks. Each such row is counted for its first new tag."""
-    texts, codes = _index_texts(table, place)
+    texts, codes = index_texts(table, place)
     known = {*map(plain, labels)}
     new = [next((tag for tag in split_tags(text or "", known) if plain(tag) not in known), "") for text in texts]
     counts = Counter[str]()
@@ -125,7 +104,7 @@ def skip_new_tags(table: Table, place: int, labels: Sequence[str]) -> tuple[Tabl
     return table.rows(np.array([not tag for tag in new], bool)[codes]), counts
 
 
-def _index_texts(table: Table, place: int) -> tuple[list[str | None], Array]:
+def index_texts(table: Table, place: int) -> tuple[list[str | None], Array]:
     """Return a column's different texts, with None for a gap that is not empty, and each row's position among them."""
     cells, codes = distinct(table.columns[place])
     return [None if text and is_gap(text, table.missing) else text for text in map(read_cell_text, cells)], codes

@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from PIL import Image
 
 from edgetrain import DataOptions, get_task, new_task, update_task
 from edgetrain.clients.shared.data import read_examples
@@ -159,6 +160,22 @@ def test_public_values_describe_several_answers(options, labels):
 def test_what_cannot_work_is_refused_by_name(frame, options, message):
     with pytest.raises(UsageError, match=message):
         generate(frame, **options)
+
+
+def test_an_import_takes_the_public_classes_of_its_label_columns():
+    public = {"bounds": dict.fromkeys(INPUTS, (-3, 3)), "model": "trees"}
+    task, _, _ = read(write(FLAGGED), label_column=[*FLAGS], classes=["no", "yes"], **public)
+    assert task.labels == (*FLAGS,)
+    with pytest.raises(DataFileInvalid, match="several in one cell need a new task, with --learn tags"):
+        read(write(TAGGED), "tagged", label_column="defects", classes=[*FLAGS], **public)
+
+
+def test_tags_of_images_do_not_become_classes():
+    write(pd.DataFrame({"file": [f"{n}.png" for n in range(6)], "label": ["a", "b", "a;b"] * 2}), "photos/labels.csv")
+    for number in range(6):
+        Image.new("RGB", (8, 8), (number, 0, 0)).save(f"photos/{number}.png")
+    with pytest.raises(DataFileInvalid, match="lists tags for its files"):
+        new_task("photos", sample="photos", progress=False)
 
 
 def test_the_description_of_sites_gives_one_label():

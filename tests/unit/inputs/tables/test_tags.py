@@ -4,8 +4,9 @@ import pandas as pd
 import pytest
 
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.labels import with_tags
 from edgetrain.inputs.tables.table import table_of_frame
-from edgetrain.inputs.tables.tags import are_tags, count_tags, skip_new_tags, with_tags
+from edgetrain.inputs.tables.tags import are_tags, count_tags, skip_new_tags
 
 LABELS = ("rust", "leak", "bent, left")
 
