@@ -152,7 +152,7 @@ def test_public_values_describe_several_answers(options, labels):
         (MIXED, {"label_column": ["grade", "cost"], "classes": [*"ABC"]}, "classes= is for one label column"),
         (MIXED.assign(grade="A"), {"label_column": ["grade", "cost"]}, "only A in grade: .* categories="),
         (MIXED, {"label_column": ["grade", "cost"], "window": 5, "rate": 1}, "only rows of a table can have several"),
-        (TAGGED, {"label_column": "defects", "window": "5rows", "rate": 1}, "defects lists tags, but a window"),
+        (TAGGED, {"label_column": "defects", "window": "10rows", "rate": 1}, "defects lists tags, but a window"),
         (TAGGED, {"label_column": ["defects", "load"]}, "defects lists tags, which cannot be learned beside"),
         (FLAGGED.replace({"rust": {"no": None}}), {"label_column": [*FLAGS]}, "rust has only yes and gaps"),
     ],
