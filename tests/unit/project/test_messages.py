@@ -143,6 +143,8 @@ OWNERS = {"edgetrain": edgetrain, "deployment": DEPLOYMENT, "site": object.__new
 PACKAGES = ("sdk", "datasets", "inputs", "tasks", "models", "server", "federated", "contracts")
 #: The values in lower case that follow options in sentences. Any other word there has to be in `PROSE`.
 VALUES = {
+    "network",
+    "tags",
     *("aws", "classes", "detection", "ditto", "fedmuon", "images", "keep", "local", "numbers"),
     *("none", "outcome", "point", "skip", "tables", "trees"),
 }
