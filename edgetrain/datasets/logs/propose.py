@@ -221,8 +221,8 @@ def _survey_columns(
         public = cast("PublicValues", public)
         # A forecast with bounds for a single column can only mean that column.
         only = next(iter(public.bounds)) if is_forecast and len(public.bounds) == 1 else None
-        label = options.label_column or only or "label"
-        return derive_survey(public, label, missing=list_texts(options.missing), is_forecast=is_forecast)
+        label = options.first_label_column or only or "label"
+        return derive_survey(public, [label], missing=list_texts(options.missing), is_forecast=is_forecast)
     if public is not None:
         return describe_tables(logs, public, is_forecast=is_forecast)
     if logs.label_reason and options.learn == "numbers":

@@ -41,15 +41,9 @@ from edgetrain.contracts.sites.descriptions import (
 from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.tables.client_numbers import MIN_VALUES
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
+from edgetrain.datasets.tables.label_survey import MAX_WHOLE, Learned, count_classes, infer_classes
 from edgetrain.datasets.tables.model_choice import choose_model
-from edgetrain.datasets.tables.survey import (
-    MAX_WHOLE,
-    Learned,
-    TableSurvey,
-    choose_encoding,
-    count_classes,
-    infer_classes,
-)
+from edgetrain.datasets.tables.survey import TableSurvey, choose_encoding
 from edgetrain.datasets.tables.unit_notes import MIN_MAGNITUDE_RATIO, MIN_Z_SCORE, PRIOR_SHARE_OF_SPREAD
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.sums.wide_sums import decode_digits
@@ -58,6 +52,7 @@ from edgetrain.inputs.tables.dates import START, choose_zone, parse_zone
 from edgetrain.inputs.tables.labels import choose_label
 from edgetrain.inputs.tables.marks import WrittenMarks
 from edgetrain.inputs.tables.survey import ROUNDING, ColumnSurvey, Spread
+from edgetrain.inputs.tables.tags import are_tags
 
 Tally = npt.NDArray[np.int64]
 #: Kinds of columns that have a mean, and those that get a histogram.
@@ -459,6 +454,11 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
         survey = ColumnSurvey(label.name, values=label.values, numbers=_spread(label), word=f"{label.name} has words")
         survey.numbers.count = label.values if label.kind == "codes" else 0
         survey.texts = {plain(word): word for word in label.words}
+        if learn is None and are_tags(label.words):
+            raise UsageError(
+                f"{label.name} lists tags, and the sites name only their frequent combinations: "
+                "expected `edgetrain tasks new` with --sample, or --learn classes for a class for each combination"
+            )
         return infer_classes(survey, set(), learn)
     why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
     if learn == "classes":
