@@ -58,7 +58,7 @@ def prepare_export(path: str) -> None:
     cities = table.pop("city")
     y = (table.pop("tipped") == "yes").to_numpy()
     days = table.pop("day").astype("category")
-    table["weekday"] = pd.Categorical(pd.to_datetime(days.cat.categories).dayofweek.to_numpy()[days.cat.codes])
+    table["weekday"] = pd.Categorical(pd.to_datetime(days.cat.categories).day_of_week.to_numpy()[days.cat.codes])
     x = pd.get_dummies(table).to_numpy(np.float32)
     is_test = np.random.default_rng(0).random(len(y)) < 0.1
     parts = [(x[rows], y[rows]) for rows in cities.groupby([cities, is_test]).indices.values()]

@@ -6,6 +6,7 @@ pandas is measured twice: only reading, and also making the arrays that a first 
 """
 
 import argparse
+import gzip
 import sys
 import tempfile
 from pathlib import Path
@@ -56,7 +57,7 @@ def write_exports(folder: Path, count: int) -> dict[str, Path]:
     """Write the trips in both forms, and return their paths by their descriptions."""
     trips = generate_trips(count)
     parquet.write_to_dataset(trips, folder / "trips", partition_cols=["city", "day"])
-    with pa.CompressedOutputStream(folder / "trips.csv.gz", "gzip") as file:
+    with gzip.open(folder / "trips.csv.gz", "wb", compresslevel=3) as file:
         csv.write_csv(trips, file, csv.WriteOptions(quoting_style="none"))
     return {f"{CITIES * DAYS:,} partitions": folder / "trips", "one `.csv.gz`": folder / "trips.csv.gz"}
 

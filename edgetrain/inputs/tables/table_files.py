@@ -38,7 +38,7 @@ def select_tables(paths: Iterable[Path]) -> list[Path]:
     paths = [*paths]
     tables = {path for path in paths if is_table(path) or _is_zipped_table(path)}
     # Beside other tables, such files describe them. So may a `.txt` file, which therefore does not count.
-    if all(find_table_ending(path) == ".txt" for path in tables):
+    if all(find_table_ending(path) in (".txt", ".json") and not path.is_dir() for path in tables):
         tables.update(filter(_may_be_table, paths))
     # JSON Lines with the name of another table are taken for a second export of its rows.
     others = {strip_table_ending(str(path)) for path in tables if find_table_ending(path) not in JSON_LINES_ENDINGS}
