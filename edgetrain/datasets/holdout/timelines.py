@@ -78,4 +78,8 @@ def _list_by_clock(x: Array, times: Array, order: Array | None) -> Iterator[Time
     flat = x.reshape(len(x), -1)
     is_flag = np.isin(flat[spread_evenly(len(x), MAX_PAIRS)], (0, 1)).all(0)
     if is_flag.any() and not np.isnan(times).any():
-        yield Timeline(np.lexsort((hash_rows(flat[:, is_flag]), times)), ticks)
+        series = hash_rows(flat.compress(is_flag, 1))
+        different = np.unique(series, return_counts=True)[0]
+        # Small ranks are sorted faster than the hashes.
+        ranks = different.searchsorted(series).astype(np.min_scalar_type(len(different)))
+        yield Timeline(np.lexsort((ranks, times)), ticks)

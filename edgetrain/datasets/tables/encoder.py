@@ -29,7 +29,7 @@ from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.tables.cells import clip_to_float32, is_within
-from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
+from edgetrain.inputs.tables.clocks import IS_CLOCK, has_clock_name, is_clock
 from edgetrain.inputs.tables.columns import Columns, Date, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
@@ -222,16 +222,22 @@ class TableEncoder:
         # A date may be a number of milliseconds, which is not rounded.
         declared = self.form.columns.columns if self.form.columns else ()
         dates = {table.find(column.name) for column in declared if isinstance(column, Date)}
-        _note_rounding(table, [place for place in places if place not in dates])
-        self._check_clocks(table, places)
+        # Small numbers are neither rounded nor Unix times, which spares reading their columns again.
+        small = set[int]()
+        if is_within(x, EXACT - 1):
+            small = {place for place, column in zip(places, columns.columns, strict=True) if isinstance(column, Number)}
+        _note_rounding(table, [place for place in places if place not in dates and place not in small])
+        suspects = [place for place in places if place not in small or has_clock_name(table.names[place])]
+        self._check_clocks(table, suspects, len(places))
         return x
 
-    def _check_clocks(self, table: Table, places: list[int]) -> None:
-        """Refuse a clock among the inputs, because a model could learn a log's labels from the time alone (ADR 61).
+    def _check_clocks(self, table: Table, places: list[int], inputs: int) -> None:
+        """Refuse a clock at these places, because a model could learn a log's labels from the time alone (ADR 61).
 
         A *clock* is a column of numbers that only tell the time, such as Unix times. `--keep-column` allows one. There
         is a note in place of the error if the task's `columns` have the clock, if the column has no name for that
         option, or if a site or a device (an `owner`) reads the table, because it cannot change the task.
+        `inputs` is the number of all input columns.
         """
         # The third result of `places` has the columns of `--keep-column`.
         kept = self._tables.places(table)[2]
@@ -242,7 +248,7 @@ class TableEncoder:
             if name and self.form.columns is None and self._tables.options.owner is None:
                 raise DataFileInvalid(
                     f"{table.where}: {name} would be an input, but {IS_CLOCK}: "
-                    f"expected {len(places)} columns besides it, or --keep-column {shlex.quote(name)}"
+                    f"expected {inputs} columns besides it, or --keep-column {shlex.quote(name)}"
                 )
             table.notes.append(
                 (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)

@@ -12,7 +12,7 @@ user's further texts for a gap, in lower case.
 
 import math
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
@@ -126,9 +126,11 @@ def drop_gaps(values: Array) -> Array:
     return values[~gaps] if gaps.any() else values
 
 
-def list_codes(codes: Array) -> list[int]:
-    """Return the different positions of a result of `distinct`, in rising order."""
-    return [*np.flatnonzero(np.bincount(codes)).tolist()]
+def list_codes(codes: Array, is_counted: Array) -> Sequence[int]:
+    """Return the different positions of a result of `distinct` that the marked rows have, in rising order."""
+    if is_counted.all():
+        return range(codes.max(initial=-1) + 1)
+    return [*np.flatnonzero(np.bincount(codes[is_counted])).tolist()]
 
 
 def find_too_large(values: Array) -> Array:

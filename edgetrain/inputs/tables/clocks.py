@@ -52,7 +52,7 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
             it if they must be sure, for example because they would refuse the data.
     """
     # `signs` counts two of the three: the name and the size.
-    signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
+    signs = has_clock_name(name) + are_unix_times(values)
     if signs:
         return signs > 1 or is_in_order(values, clients)
     # The first rows rule out most columns, without a pass over all rows.
@@ -63,6 +63,11 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
         return False
     usual = np.median(steps)
     return bool(np.mean(np.abs(steps - usual) < JITTER * usual) >= EVEN_SHARE)
+
+
+def has_clock_name(name: str) -> bool:
+    """Return whether a column is named like a clock."""
+    return NAME.fullmatch(plain(name)) is not None
 
 
 def are_unix_times(values: Array) -> bool:

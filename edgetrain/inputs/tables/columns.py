@@ -184,6 +184,10 @@ class Date:
         """
         rule = DateRule(self.day_first, self.zone, needs_day=set(self.parts) != {"hour"}, alone=alone)
         seconds = read_seconds(table, place, rule)
+        gaps = np.isnan(seconds)
+        # In a table of days, a date stays for many rows, and is encoded once.
+        starts = np.flatnonzero(np.append(True, seconds[1:] != seconds[:-1])[: len(seconds)])
+        seconds = seconds[starts]
         inputs = list[Array]()
         for part in self.parts:
             if part == TREND:
@@ -192,9 +196,9 @@ class Date:
                 # As a point on a circle, the end of a cycle is next to its beginning.
                 angle = 2 * math.pi * seconds / CYCLES[part]
                 inputs += [np.sin(angle), np.cos(angle)]
-        gaps = np.isnan(seconds)
         # A gap gets each input's mean. For a cycle that is (0, 0), which no angle gives.
-        return np.where(gaps[:, None], [mean for mean, _ in self.scales], np.stack(inputs, 1)), gaps
+        filled = np.where(gaps[starts, None], [mean for mean, _ in self.scales], np.stack(inputs, 1))
+        return filled.repeat(np.diff(starts, append=len(gaps)), 0), gaps
 
 
 @dataclass(frozen=True)

@@ -309,10 +309,10 @@ class ColumnSurvey:
             if len(table) <= FIRST_ROWS or not _has_too_many_words(head.columns[place][words[:FIRST_ROWS]]):
                 head = table  # otherwise further texts would not be remembered anyway
             different_texts, codes = index_words(head, place)
-            texts = [different_texts[code] for code in list_codes(codes[~numbers.gaps[: len(head)]])]
+            texts = [different_texts[code] for code in list_codes(codes, ~numbers.gaps[: len(head)])]
             self.word = self.word or table.cell(int(words.argmax()), place)
             self._add_words(
-                table, place, [different_texts[code] for code in list_codes(codes[words[: len(head)]])], clients
+                table, place, [different_texts[code] for code in list_codes(codes, words[: len(head)])], clients
             )
         self.different += len(texts)
         for text in texts:
@@ -395,7 +395,7 @@ class ColumnSurvey:
         `numbers` has one spelling of each different number. It is the result unless twins add further spellings.
         """
         different_texts, codes = index_words(table, place)
-        texts = [*dict.fromkeys(different_texts[code] for code in list_codes(codes[~table.numbers(place).gaps]))]
+        texts = [*dict.fromkeys(different_texts[code] for code in list_codes(codes, ~table.numbers(place).gaps))]
         self.twins += [text for text in texts if text not in numbers]
         return texts if len(texts) > len(numbers) else numbers
 

@@ -225,7 +225,7 @@ class Table:
         if not numbers.words.any():
             return None
         texts, codes = index_words(self, place)
-        answers = answers_among(texts[code] for code in list_codes(codes[~numbers.gaps]))
+        answers = answers_among(texts[code] for code in list_codes(codes, ~numbers.gaps))
         values = np.array([answers.get(plain(text), np.nan) for text in texts], np.float64)[codes]
         flags = Numbers(np.where(numbers.gaps, np.nan, values), numbers.gaps)
         return None if flags.words.any() else flags
@@ -355,9 +355,10 @@ def index_words(table: Table, place: int) -> tuple[list[str], Array]:
     can therefore have a text twice.
     """
     cells, codes = distinct(table.columns[place])
-    values = np.empty(len(cells))
-    # Each different cell gets the number of its rows, which all have the same.
-    values[codes] = table.numbers(place).values
+    values = np.full(len(cells), np.nan)
+    # Each different cell gets the number of its rows, which all have the same. Mostly the first rows have all cells.
+    rows = slice(FIRST_ROWS if codes[:FIRST_ROWS].max(initial=-1) + 1 == len(cells) else None)
+    values[codes[rows]] = table.numbers(place).values[rows]
     twins = find_twins(cells, values.tolist(), has_words=bool(table.numbers(place).words.any()))
     return [
         read_cell_text(cell) if math.isnan(value) or cell in twins else spell_number(value)

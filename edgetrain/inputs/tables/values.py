@@ -215,7 +215,7 @@ def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[s
     if not answers_among(values):
         return {}
     texts, codes = index_words(table, place)
-    same = same_answers(values, [texts[code] for code in list_codes(codes[~table.numbers(place).gaps])])
+    same = same_answers(values, [texts[code] for code in list_codes(codes, ~table.numbers(place).gaps)])
     return {plain(text): at for text, at in same.items()}
 
 
