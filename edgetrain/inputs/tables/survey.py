@@ -446,7 +446,7 @@ class ColumnSurvey:
         for table, clients in self.dates:
             seconds = read_seconds(table, 0, DateRule(day_first, zone))
             years.add(seconds / YEAR)
-            has_times = has_times or bool(np.nansum(seconds % DAY))
+            has_times = has_times or bool((np.floor(seconds / DAY) * DAY < seconds).any())
             ordered += len(table) * is_in_order(seconds, clients)
             longest = max(longest, measure_duration(seconds, clients))
         days = (years.high - years.low) * YEAR / DAY
