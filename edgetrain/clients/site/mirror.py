@@ -20,10 +20,13 @@ from itertools import islice, takewhile
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from botocore.exceptions import ClientError
+
 from edgetrain import limits
 from edgetrain.common.reporter import Counter
 from edgetrain.errors import DataFileInvalid, ObjectNotFound, TransientError
 from edgetrain.storage.base import ListedObject, ObjectStore
+from edgetrain.storage.failures import code_of
 
 #: The file with the tag of each copied object. The readers ignore it, because it is hidden.
 RECORD: Final = ".edgetrain-mirror.json"
@@ -33,6 +36,8 @@ COPIES: Final = 8
 BLOCK: Final = 4096
 #: The longest name of a file or folder that common file systems allow.
 MAX_NAME_BYTES: Final = 255
+#: The keys of a folder among which a table's log has to show.
+MAX_LOG_KEYS: Final = 1000
 #: How the empty objects end with which Hadoop and EMR mark a folder.
 FOLDER_MARK: Final = "_$folder$"
 
@@ -120,7 +125,8 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
     with a folder's name or with `FOLDER_MARK`.
 
     Raises:
-        DataFileInvalid: a key cannot be a file's path inside the mirror.
+        DataFileInvalid: a key cannot be a file's path inside the mirror, or the objects are only a part of a table
+            with a log.
     """
     below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
     found = {listed.key.removeprefix(below): listed for listed in store.listing(below)}
@@ -148,7 +154,30 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
             raise DataFileInvalid(
                 f"a folder of the key {listed.key!r} is also the key of an object: rename one of them"
             )
+    if any(name.lower().endswith(".parquet") for name in objects):
+        _refuse_part_of_table(store, prefix)
     return objects
+
+
+def _refuse_part_of_table(store: ObjectStore, prefix: str) -> None:
+    """Raise `DataFileInvalid` if a table with a log lies above the prefix. A copy would lack that log."""
+    from edgetrain.inputs.tables.table_logs import LOG_FORMATS
+
+    parts = prefix.strip("/").split("/") if prefix else []
+    for above in ("".join(f"{part}/" for part in parts[:depth]) for depth in reversed(range(len(parts)))):
+        for log in LOG_FORMATS:
+            try:
+                keys = islice(store.keys(f"{above}{log.folder}/"), MAX_LOG_KEYS)
+                has_log = any(PurePosixPath(key).match(log.files) for key in keys)
+            except ClientError as error:
+                if code_of(error) != "AccessDenied":
+                    raise
+                return  # the reader's rights end here, and so does what it can know
+            if has_log:
+                raise DataFileInvalid(
+                    f"the objects at {prefix} are a part of {log.name}, and may have deleted rows: "
+                    f"expected the whole table, at {above or 'the top of the bucket'}"
+                )
 
 
 def _list_sizes(folder: Path) -> dict[str, int]:

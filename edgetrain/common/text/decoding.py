@@ -24,6 +24,8 @@ MAX_PARTS: Final = 16
 #: The fewest different bytes beyond ASCII that can show a code page.
 MIN_BYTES: Final = 4
 FIRST_BEYOND_ASCII: Final = 0x80
+#: Text that was garbled by wrong conversions resembles no language, and chardet then names any at less than this.
+MIN_CONFIDENCE: Final = 0.015
 #: Turns whatever ends a cell into a line feed. A bar can be the second byte of a letter.
 CELL_ENDS: Final = bytes.maketrans(bytes(range(32)) + b',;"', b"\n" * 35)
 #: A power cut can leave these in any text.
@@ -53,9 +55,10 @@ def _detect(sample: bytes, known: frozenset[str]) -> str | None:
     import chardet
 
     candidates = _list_candidates(sample, known)
-    name = chardet.detect(
+    found = chardet.detect(
         sample, include_encodings=candidates, no_match_encoding=candidates[0], max_bytes=READ_BYTES, compat_names=False
-    )["encoding"]
+    )
+    name = found["encoding"] if found["confidence"] >= MIN_CONFIDENCE else found["encoding"] and candidates[0]
     return name and name.replace("ascii", "utf-8").replace("cp125", "windows-125")
 
 

@@ -35,6 +35,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.clock_finder import ClockColumns, find_log_clock
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.unread_times import EXPECTED_TIMES, refuse_unread_times
+from edgetrain.datasets.tables.client_cells import find_clientless
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.date_order import DateEvidence
@@ -405,7 +406,7 @@ def _split_table(logs: Logs, table: Table, min_rows: int) -> Iterator[Table]:
     # The first result is the position of the column of clients, or None.
     if (place := logs.places(table)[0]) is not None:
         # An import skips the rows without a client, too.
-        gaps = table.numbers(place).gaps
+        gaps = find_clientless(table, place)
         by_client = table.split([rows for _, rows in group_rows(table, place) if not gaps[rows[0]]])
     columns = [name for name in logs.series_columns if name != logs.options.client_column]
     for log in by_client:

@@ -57,6 +57,7 @@ from edgetrain.datasets.logs.window_sides import ClientWindows, WindowSides, fin
 from edgetrain.datasets.owners import client_id, client_ids, divide_rows
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import ClientPart, checked_examples
+from edgetrain.datasets.tables.client_cells import WITHOUT_CLIENT, find_clientless
 from edgetrain.datasets.tables.contradictions import check_columns
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -471,7 +472,7 @@ class LogSource(RecordingSource):
         """Yield the logs in a table, each with its client and its person."""
         # The first result of `places` is the position of the column of clients, or None.
         if (place := self._tables.places(table)[0]) is not None:
-            table = table.drop_rows(table.numbers(place).gaps, "Skipped rows without a client")
+            table = table.drop_rows(find_clientless(table, place), WITHOUT_CLIENT)
             groups = dict(group_rows(table, place))
             for name, log in zip(groups, table.split([*groups.values()]), strict=True):
                 yield name, 0, log

@@ -25,6 +25,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.client_parts import Examples
 from edgetrain.datasets.named_inputs import choose_columns
+from edgetrain.datasets.tables.client_cells import WITHOUT_CLIENT, find_clientless
 from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.arrays.examples import expected_number, first_outside
@@ -171,7 +172,7 @@ class TableEncoder:
         # The first result of `places` is the position of the column of clients, or None.
         client_place = self._tables.places(table)[0]
         if client_place is not None:
-            table = table.drop_rows(table.numbers(client_place).gaps, "Skipped rows without a client")
+            table = table.drop_rows(find_clientless(table, client_place), WITHOUT_CLIENT)
         skipped = Counter[str]()
         table, y, weights, label_places = self.form.extract_labels(self._adapt(table, skipped))
         if inputs is None or not len(table):

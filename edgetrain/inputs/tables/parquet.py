@@ -175,11 +175,12 @@ def open_parquet_parts(folder: Path, parts: Sequence[Path], partitions: Sequence
 
 
 def _loosen(schema: Any) -> Any:
-    """Return a part's columns without what may differ between parts: a dictionary, or that a column has no nulls."""
+    """Return a part's columns without what may differ between parts: how texts are stored, and whether nulls are."""
     import pyarrow as pa
 
+    kinds = (one.type.value_type if pa.types.is_dictionary(one.type) else one.type for one in schema)
     return pa.schema(
-        (one.name, one.type.value_type if pa.types.is_dictionary(one.type) else one.type) for one in schema
+        zip(schema.names, (pa.large_string() if one == pa.string_view() else one for one in kinds), strict=True)
     )
 
 

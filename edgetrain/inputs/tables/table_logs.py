@@ -129,7 +129,7 @@ class TableLog:
 
 def find_log_in(folder: Path) -> TableLog | None:
     """Return the log of a table whose own folder this is."""
-    for one in (DELTA, HUDI, ICEBERG):
+    for one in LOG_FORMATS:
         if (folder / one.folder).is_dir() and any((folder / one.folder).glob(one.files)):
             return TableLog(one, folder.resolve())
     return None
@@ -216,3 +216,4 @@ def _sort_rows(rows: Any) -> Callable[[], Any]:
 ICEBERG: Final = LogFormat("an Iceberg table", "pyiceberg", "metadata", "*.metadata.json", _scan_iceberg)
 DELTA: Final = LogFormat("a Delta table", "deltalake", "_delta_log", "*", _scan_delta)
 HUDI: Final = LogFormat("a Hudi table", "hudi", ".hoodie", "hoodie.properties", _scan_hudi)
+LOG_FORMATS: Final = (DELTA, HUDI, ICEBERG)

@@ -201,3 +201,19 @@ def test_an_address_never_becomes_a_local_folder_unless_there_is_one(tmp_path, m
             from_home(address)
     Path("monday:").mkdir()
     assert parse_place("monday:/a.csv") == Path("monday:/a.csv")
+
+
+@pytest.mark.parametrize(
+    ("log", "name"),
+    [("_delta_log/0.json", "Delta"), (".hoodie/hoodie.properties", "Hudi"), ("metadata/v1.metadata.json", "Iceberg")],
+)
+@pytest.mark.parametrize("part", ["data", "data/shop=north/", "data/shop=north/old.parquet"])
+def test_a_part_of_a_table_with_a_log_is_refused(lake, copies, log, name, part):
+    for table in ("sales", "plain"):
+        lake.put(f"{table}/data/shop=north/old.parquet", "rows")
+    lake.put(f"sales/{log}", "log")
+    lake.put("plain/metadata/about.json", "no log")
+    with pytest.raises(DataFileInvalid, match=rf"a part of an? {name} table.*whole table, at sales/"):
+        copies.fetch(f"s3://lake/sales/{part}")
+    assert copies.fetch(f"s3://lake/plain/{part}").exists()
+    assert len(read(copies.fetch("s3://lake/sales"))) == 2

@@ -116,3 +116,11 @@ def test_a_few_bytes_beyond_ascii_are_those_of_windows_1252(cell, known):
     text = f"name,price\n{cell},1\nother,2\n"
     body = text.encode("cp1252")
     assert body.decode(find_encoding(io.BytesIO(body), "table.csv", None, known).name) == text
+
+
+def test_garbled_western_text_is_not_taken_for_another_script():
+    rng = random.Random(0)
+    garbled = ["í©", "Û±", "ô\xf4", "\xed\xa3", "\xc1\xfb", "\xe5\xa3"]
+    words = ["Cafe", "Jardim", "Restaurante", "Paulo", "Caddesi", "Quadra", "Bloco"]
+    text = "".join(f"{rng.choice(words)}{rng.choice(garbled)}{rng.choice(words).lower()} {at},1\n" for at in range(300))
+    assert decode(text.encode("cp1252")) == text

@@ -206,3 +206,9 @@ def test_a_log_needs_its_library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     (table,) = gather_tables(tmp_path, files_below(tmp_path))
     with pytest.raises(ExtraMissing, match=message):
         read(table)
+
+
+def test_parts_may_store_their_texts_differently(tmp_path: Path) -> None:
+    for number, kind in enumerate([pa.string(), pa.large_string(), pa.string_view()]):
+        write(tmp_path / f"part-0000{number}.parquet", {"shop": pa.array([f"s{number}"], kind), "fee": [number]})
+    assert read(tmp_path) == {"shop": ["s0", "s1", "s2"], "fee": ["0", "1", "2"]}
