@@ -99,7 +99,9 @@ def _list_candidates(sample: bytes, known: frozenset[str]) -> list[str]:
     words = {*_split_words(sample)}
     found = {name: len(words & _spell(known, name)) for name in names}
     most = max(found.values())
-    return [*(name for name in names if found[name] == most), *unicode] if most else likely
+    fitting = [name for name in names if found[name] == most and not is_unicode(name)]
+    # The first one counts if chardet cannot decide.
+    return [*sorted(fitting, key=lambda name: name != "cp1252"), "utf-8", *unicode] if most else likely
 
 
 @lru_cache(maxsize=256)
@@ -135,8 +137,10 @@ def find_encoding(file: BinaryIO, where: str, encoding: str | None, known: Colle
     if name is None:
         raise DataFileInvalid(f"{where} is binary: expected text")
     remedy = f"use {option('encoding')} to change it"
-    check_text(file, where, name, f", or {remedy}")
-    if encoding is None and not is_unicode(name):
+    is_guessed = encoding is None and not is_unicode(name)
+    advice = f"name its own, as in {option('encoding', 'latin-1')}: {name} was a guess" if is_guessed else remedy
+    check_text(file, where, name, f", or {advice}")
+    if is_guessed:
         return TextEncoding(name, f" (not UTF-8: read as {name}; {remedy})")
     if encoding is not None and detected == "utf-8" and not all(map(bytes.isascii, _read_parts(file))):
         return TextEncoding(name, f" (read as {encoding} because of {option('encoding')}, but it is also valid UTF-8)")
