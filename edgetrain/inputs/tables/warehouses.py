@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from importlib.util import find_spec
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +20,7 @@ from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.headers import read_top_rows, read_typed_header
 from edgetrain.inputs.tables.parquet import ArrowRows, open_parquet_parts
 from edgetrain.inputs.tables.parsed_files import keep_parsed_files, recall
-from edgetrain.inputs.tables.partitions import add_columns, read_partitions, select_asked
+from edgetrain.inputs.tables.partitions import add_columns, is_partition, read_partitions, select_asked
 from edgetrain.inputs.tables.reading import (
     Layout,
     Reading,
@@ -63,6 +64,9 @@ def complete_table(table: Table, path: Path, reading: Reading) -> Table:
     asked = {*map(plain, reading.names)}
     values = {name: "" for name in reading.filled if plain(name) in asked}
     values |= select_asked(path if path.is_dir() else path.parent, reading)
+    # The parts in all partitions may have one name, so notes name these, too.
+    above = [*takewhile(is_partition, reversed(path.parent.parts))]
+    table = replace(table, name="/".join([*reversed(above), table.name]))
     return apply_renames(add_columns(table, values), reading.rename_columns, reading.rename_values)
 
 

@@ -212,3 +212,8 @@ def test_parts_may_store_their_texts_differently(tmp_path: Path) -> None:
     for number, kind in enumerate([pa.string(), pa.large_string(), pa.string_view()]):
         write(tmp_path / f"part-0000{number}.parquet", {"shop": pa.array([f"s{number}"], kind), "fee": [number]})
     assert read(tmp_path) == {"shop": ["s0", "s1", "s2"], "fee": ["0", "1", "2"]}
+
+
+def test_notes_call_a_part_by_its_partitions(tmp_path: Path) -> None:
+    write(part := tmp_path / "year=2026/shop=north/part-0.parquet", {"fee": [1], "tax": [2]})
+    assert read_stored_table(part, Reading()).name == "year=2026/shop=north/part-0.parquet"
