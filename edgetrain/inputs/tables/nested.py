@@ -19,7 +19,7 @@ from edgetrain.common.text.names import plain
 
 SEPARATOR: Final = ";"
 #: The types of nested cells. pandas has arrays for the lists of a Parquet file.
-NESTED: Final = (Mapping, list, tuple, np.ndarray)
+NESTED: Final = (Mapping, list, tuple, np.ndarray, set, frozenset)
 
 
 def is_asked_whole(name: str, known: Collection[str]) -> bool:
@@ -34,6 +34,7 @@ def flatten_column(name: str, cells: Sequence[Any]) -> Iterator[tuple[str, Seque
         yield name, cells
         return
     cells = [cell.tolist() if isinstance(cell, np.ndarray) else cell for cell in cells]
+    cells = [sorted(map(str, cell)) if isinstance(cell, set | frozenset) else cell for cell in cells]
     filled = [cell for cell in cells if cell is not None]
     if all(isinstance(cell, Mapping) for cell in filled):
         for key in dict.fromkeys(key for cell in filled for key in cell):

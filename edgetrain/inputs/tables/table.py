@@ -321,7 +321,7 @@ def table_of_frame(name: str, frame: Any) -> Table:
     columns = [
         column.to_numpy(np.float64, na_value=np.nan)
         if column.dtype.kind in "fiu"
-        else join_lists(column.astype(object).to_numpy(na_value=None))
+        else column.astype(object).to_numpy(na_value=None)
         for column in series
     ]
     is_typed = any(column.dtype.kind in "fiu" for column in series)  # otherwise it may have been read as text
@@ -332,15 +332,6 @@ def table_of_frame(name: str, frame: Any) -> Table:
         if column.dtype.name == "category" or (is_typed and cells.dtype == object and _are_codes(cells))
     }
     return Table(name, name, tuple(map(str, frame.columns)), columns, np.arange(len(frame)), categorical=categorical)
-
-
-def join_lists(cells: Array) -> Array:
-    """Return a column of objects in which each list or set has become one text, such as `rust;leak`."""
-    lists = (list, tuple, set, frozenset, np.ndarray)
-    if {*map(type, cells)}.isdisjoint(lists):
-        return cells
-    texts = (";".join(sorted(map(str, cell))) if isinstance(cell, lists) else cell for cell in cells)
-    return np.fromiter(texts, object, len(cells))
 
 
 def _are_codes(cells: Array) -> bool:

@@ -111,7 +111,7 @@ def test_a_change_of_the_splits_is_reported(tmp_path, what):
     ("files", "sentence"),
     [
         (BESIDE | {"train_2.json": coco("a.jpg")}, r"several COCO files for the same split \(train.json, train_2.json"),
-        (BESIDE | {"test.json": ""}, r"test.json, line 1"),
+        (BESIDE | {"test.json": ""}, r"test.json is not JSON: .*premature EOF"),
         (BESIDE | {"test.json": coco("a.jpg")}, "contains none of the 1 images, such as 'a.jpg'"),
         (BESIDE | {"train.json": coco("a.jpg", boxes=False)}, "the training images in .* have no boxes"),
         (layout("{}.json", "{}", ("val", "test")), "expected a training split too"),
