@@ -40,7 +40,7 @@ from edgetrain.datasets.owners import client_ids, format_client_id, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.spec import has_table_ending, strip_table_ending
+from edgetrain.inputs.tables.endings import has_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table_files import select_files
 
 #: The default number of generated clients for a data set that has no owners.

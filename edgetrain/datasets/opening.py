@@ -38,15 +38,15 @@ from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
-from edgetrain.inputs.tables.file_bytes import read_beginning
-from edgetrain.inputs.tables.spec import (
+from edgetrain.inputs.tables.endings import (
     COMPRESSED_ENDINGS,
     ENDINGS,
     JSON_ENDINGS,
-    TABLES,
     find_table_ending,
     has_table_ending,
 )
+from edgetrain.inputs.tables.file_bytes import read_beginning
+from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.inputs.tables.table_files import has_json_rows, select_tables
 from edgetrain.tasks.base import Task, advise_generating
 

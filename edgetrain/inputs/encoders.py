@@ -40,8 +40,8 @@ from edgetrain.inputs.refusals import (
     make_wrong_input_error,
     name_unnamed_example,
 )
+from edgetrain.inputs.tables.endings import JSON_ENDINGS
 from edgetrain.inputs.tables.examples import Form
-from edgetrain.inputs.tables.spec import JSON_ENDINGS
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import describe_fault
 

@@ -40,9 +40,10 @@ from edgetrain.inputs.images.decoding import own_formats
 from edgetrain.inputs.images.examples import TrustedImage
 from edgetrain.inputs.refusals import as_input_invalid
 from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables.endings import COMPRESSED_ENDINGS, JSON_ENDINGS, JSON_LINES_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.file_bytes import read_beginning
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS, JSON_ENDINGS, JSON_LINES_ENDINGS, TABLES, find_table_ending
+from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.inputs.tables.table_files import select_tables
 from edgetrain.inputs.tables.table_logs import find_log
 from edgetrain.inputs.tables.text_encoding import is_binary

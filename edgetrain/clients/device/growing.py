@@ -22,8 +22,8 @@ from edgetrain.clients.device.inputs import Input, Notice
 from edgetrain.clients.device.lines import Lines
 from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes, is_forecaster
 from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.tables.endings import JSON_LINES_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.file_bytes import open_bytes
-from edgetrain.inputs.tables.spec import JSON_LINES_ENDINGS, find_table_ending
 from edgetrain.models.inference.predictor import Predictor
 
 #: How many bytes are compared at each end of what was read.

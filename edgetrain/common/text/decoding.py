@@ -123,7 +123,8 @@ def is_unicode(encoding: str) -> bool:
 
 def describe_guess(encoding: str) -> str:
     """Return the remark about files that were read in a detected code page."""
-    return f"Files that are not UTF-8, read as {encoding} (change it with {option('encoding')})"
+    remark = f"Files that are not UTF-8, read as {encoding}"
+    return f"{remark} (change it with {words})" if (words := option("encoding")) else remark
 
 
 def find_encoding(file: BinaryIO, where: str, encoding: str | None, known: Collection[str]) -> TextEncoding:

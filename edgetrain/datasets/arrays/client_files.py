@@ -45,8 +45,8 @@ from edgetrain.datasets.tables.listing import (
 )
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
+from edgetrain.inputs.tables.endings import ENDINGS, strip_table_ending
 from edgetrain.inputs.tables.partitions import is_partition, may_name_clients, read_partitions
-from edgetrain.inputs.tables.spec import ENDINGS, strip_table_ending
 from edgetrain.inputs.tables.table_files import select_files
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import hash_rows

@@ -15,8 +15,8 @@ from typing import Any, Final
 import numpy.typing as npt
 
 from edgetrain.common.text.remarks import Remarks
+from edgetrain.inputs.tables.endings import COMPRESSED_ENDINGS, strip_table_ending
 from edgetrain.inputs.tables.file_bytes import read_beginning, stream_bytes
-from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS, strip_table_ending
 
 #: What Windows, macOS, browsers and people add to a copy's name: a number as in `(1)`, or a word for copy.
 COPY: Final = re.compile(r"\(\d+\)|(?:^|[\W_])(?:copy|copie|copia|kopie)(?:[\W_]|$)", re.IGNORECASE)

@@ -32,7 +32,7 @@ from edgetrain.datasets.labels.tables import (
     read_file_tables,
 )
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.tables.spec import strip_table_ending
+from edgetrain.inputs.tables.endings import strip_table_ending
 
 #: Names with digits are classes only if each has so many files on average.
 #: Otherwise they may be the ids of altered copies.

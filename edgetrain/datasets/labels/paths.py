@@ -21,7 +21,7 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.labels.base import FOLDERS, NAMES, FileLabel, Found, Labelling
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.tables.spec import strip_table_ending
+from edgetrain.inputs.tables.endings import strip_table_ending
 
 CLASS: Final = "{class}"
 CLIENT: Final = "{client}"

@@ -23,10 +23,10 @@ from edgetrain.datasets.labels.base import FileLabel, Labelling, LabelOptions, U
 from edgetrain.datasets.splits import SPLIT_NAMES, Split, recognise_split
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_number, read_cell_text
+from edgetrain.inputs.tables.endings import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.labels import USUAL
 from edgetrain.inputs.tables.persons import person_id
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.tags import are_tags
 

@@ -55,10 +55,10 @@ from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import list_clock_columns
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.endings import ENDINGS
 from edgetrain.inputs.tables.labels import USUAL, find_usual_column
 from edgetrain.inputs.tables.partitions import is_partition
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.warehouses import read_stored_table
 from edgetrain.tasks.base import Task, advise_generating

@@ -32,7 +32,7 @@ from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import are_unix_times
 from edgetrain.inputs.tables.dates import day_orders
-from edgetrain.inputs.tables.spec import strip_table_ending
+from edgetrain.inputs.tables.endings import strip_table_ending
 from edgetrain.inputs.tables.table import Table
 
 #: The value of `--sensors` for logs that are not joined.

@@ -24,11 +24,11 @@ from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.tables.frames import apply_header_option, convert_to_table
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.endings import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.headers import choose_sheet
 from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.sheets import NoTable, read_sheets
-from edgetrain.inputs.tables.spec import ENDINGS, find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.warehouses import read_stored_table
 

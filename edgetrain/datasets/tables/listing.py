@@ -35,10 +35,15 @@ def list_tables(folder: Path, *, names_clients: bool = False, joins_parts: bool 
 
 def name_tables(folder: Path, paths: Iterable[Path]) -> dict[str, Path]:
     """Return paths by their names within a folder. A subfolder's ends in a slash, and the folder has its own name."""
-    return {
-        folder.resolve().name if path == folder else path.relative_to(folder).as_posix() + "/" * path.is_dir(): path
-        for path in paths
-    }
+    named = {}
+    for path in paths:
+        name = path.relative_to(folder).as_posix()
+        if path == folder:
+            name = folder.resolve().name
+        elif path.is_dir():
+            name += "/"
+        named[name] = path
+    return named
 
 
 def list_varying_partitions(names: Iterable[str]) -> list[str]:

@@ -36,7 +36,9 @@ def format_answer_settings(survey: TableSurvey, *, has_trees: bool) -> str:
 
 def format_head_model(heads: Sequence[LabelColumn], hidden: Sequence[str]) -> str:
     """Return the function `model` of a network with these `hidden` layers, as source, and a head for each column."""
-    outputs, losses, weights = [], [], []
+    outputs = []
+    losses = []
+    weights = []
     for head in heads:
         name = quote_text(head.name)
         mean, deviation = (0.0, 1.0) if head.classes else head.numbers.scale

@@ -28,8 +28,8 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.times import list_named_clocks
+from edgetrain.inputs.tables.endings import find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import find_table_ending, strip_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.warehouses import read_head, read_stored_table
 

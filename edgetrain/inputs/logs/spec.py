@@ -30,7 +30,8 @@ from edgetrain.contracts.assessment import LAST_CHANGE, LAST_VALUE
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import InputKind, InputSettings
 from edgetrain.inputs.logs.steps import UNIT_SECONDS, WEEKDAYS, Calendar, StepUnit, Weekday
-from edgetrain.inputs.tables.spec import CSV, ENDINGS
+from edgetrain.inputs.tables.endings import ENDINGS
+from edgetrain.inputs.tables.spec import CSV
 
 if TYPE_CHECKING:
     from edgetrain.common.array_types import Array

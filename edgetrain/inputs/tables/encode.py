@@ -37,12 +37,12 @@ from edgetrain.inputs.encoders import (
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instance, name_request_option
 from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.endings import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.examples import Form, describe_skipped, note_unused
 from edgetrain.inputs.tables.line_limits import read_piped_text
 from edgetrain.inputs.tables.nested import flatten_row, join_texts, list_fields
 from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
-from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.table_files import select_tables
 from edgetrain.inputs.tables.warehouses import read_stored_table

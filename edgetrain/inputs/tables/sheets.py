@@ -25,11 +25,11 @@ from edgetrain.errors import DataFileInvalid, ExtraMissing
 # The form `X as X` re-exports these two names for the users of this module.
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.blocks import Rows as Rows
+from edgetrain.inputs.tables.endings import ENDINGS, JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.file_bytes import Content, measure_longest_line, read_beginning, unpack
 from edgetrain.inputs.tables.line_limits import JSON_LINES, JSON_LIST, PART_BYTES, check_line_widths, decode_beginning
 from edgetrain.inputs.tables.parquet import open_parquet
 from edgetrain.inputs.tables.parsed_files import recall
-from edgetrain.inputs.tables.spec import ENDINGS, JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.text_encoding import SEPARATOR_LINE, find_table_encoding, is_binary
 from edgetrain.inputs.tables.text_rows import TextFile
 from edgetrain.inputs.tables.workbooks import Worksheet, load_worksheets

@@ -10,15 +10,15 @@ from typing import Final
 
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.archives import ZIP, SeveralFiles, name_zipped_file
-from edgetrain.inputs.tables.file_bytes import read_beginning
-from edgetrain.inputs.tables.line_limits import JSON_LINES, JSON_LIST, decode_beginning
-from edgetrain.inputs.tables.spec import (
+from edgetrain.inputs.tables.endings import (
     COMPRESSED_ENDINGS,
     ENDINGS,
     JSON_LINES_ENDINGS,
     find_table_ending,
     strip_table_ending,
 )
+from edgetrain.inputs.tables.file_bytes import read_beginning
+from edgetrain.inputs.tables.line_limits import JSON_LINES, JSON_LIST, decode_beginning
 from edgetrain.inputs.tables.text_encoding import is_binary
 from edgetrain.inputs.tables.warehouse_files import is_table
 

@@ -75,7 +75,7 @@ class TableLog:
         import pyarrow.compute as pc
 
         values = read_partitions(folders)
-        with self._refusing():
+        with self._refuse_errors():
             scan = self.format.scan(self.root, {name: value for name, value in values.items() if value})
             schema = scan().schema
         # Iceberg may divide by something that is only derived from a column, such as `time_day`.
@@ -83,7 +83,7 @@ class TableLog:
             raise is_a_part
 
         def read() -> Iterator[Any]:
-            with self._refusing():
+            with self._refuse_errors():
                 for batch in scan():
                     rows = batch
                     for name, value in values.items():
@@ -102,7 +102,7 @@ class TableLog:
         self._require_packages()
         from deltalake import DeltaTable
 
-        with self._refusing():
+        with self._refuse_errors():
             files = [*map(Path, DeltaTable(self.root).file_uris())]
         tops = {file.relative_to(self.root).parts[0] if file.is_relative_to(self.root) else "" for file in files}
         folders = [self.root / top for top in sorted(tops)]
@@ -116,7 +116,7 @@ class TableLog:
             )
 
     @contextmanager
-    def _refusing(self) -> Iterator[None]:
+    def _refuse_errors(self) -> Iterator[None]:
         try:
             yield
         # The libraries raise many types, down to `Exception` itself.
@@ -127,7 +127,7 @@ class TableLog:
             ) from error
 
 
-def find_log_in(folder: Path) -> TableLog | None:
+def find_own_log(folder: Path) -> TableLog | None:
     """Return the log of a table whose own folder this is."""
     for one in LOG_FORMATS:
         if (folder / one.folder).is_dir() and any((folder / one.folder).glob(one.files)):
@@ -138,7 +138,7 @@ def find_log_in(folder: Path) -> TableLog | None:
 def find_log(path: Path) -> TableLog | None:
     """Return the log of the table that a file or folder is, or is a part of."""
     real = path.resolve()
-    return next(filter(None, map(find_log_in, (real, *real.parents))), None)
+    return next(filter(None, map(find_own_log, (real, *real.parents))), None)
 
 
 def _scan_delta(root: Path, values: Mapping[str, str]) -> Callable[[], Any]:

@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.text.folders import files_below
+from edgetrain.inputs.tables.endings import has_table_ending
 from edgetrain.inputs.tables.partitions import is_partition
 from edgetrain.inputs.tables.sheets import is_parquet
-from edgetrain.inputs.tables.spec import has_table_ending
-from edgetrain.inputs.tables.table_logs import find_log, find_log_in
+from edgetrain.inputs.tables.table_logs import find_log, find_own_log
 
 PART: Final = re.compile(
     r"part-(r-|m-)?\d{5}\b.*"  # Spark and Hadoop
@@ -56,7 +56,7 @@ def gather_tables(
         return [folder]
 
     def gather(top: Path, below: Sequence[Names]) -> Iterator[Path]:
-        if find_log_in(top) is not None:
+        if find_own_log(top) is not None:
             yield top
             return
         parts, others = _sort_files(top, below)
@@ -146,6 +146,6 @@ def _may_join(folder: Path, below: Sequence[Names], keeps_apart: KeepsApart | No
             subfolders[names[:depth]].add(names[depth])
     return not any(
         (keeps_apart is not None and keeps_apart(inside))
-        or any(find_log_in(folder.joinpath(*above, name)) for name in inside)
+        or any(find_own_log(folder.joinpath(*above, name)) for name in inside)
         for above, inside in subfolders.items()
     )

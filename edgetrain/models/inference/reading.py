@@ -40,12 +40,12 @@ from edgetrain.inputs.refusals import (
     describe_expected_instance,
 )
 from edgetrain.inputs.registry import describe_media_types, list_media_types
+from edgetrain.inputs.tables.endings import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.file_bytes import open_bytes
 from edgetrain.inputs.tables.line_limits import JSON_LINES
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import JSON_ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.table_files import has_json_rows
 from edgetrain.models.inference.predictor import Predictor, open_encoder

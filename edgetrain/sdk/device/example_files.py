@@ -43,9 +43,9 @@ from edgetrain.inputs.arrays.head_labels import convert_given_labels
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.images.decoding import OwnImage, read_pixels
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.tables.endings import COMPRESSED_ENDINGS, ENDINGS, find_table_ending
 from edgetrain.inputs.tables.headers import number_columns
 from edgetrain.inputs.tables.reading import DECIMAL_MARKS
-from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS, ENDINGS, find_table_ending
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.typed_csv import format_header, format_rows, hash_for_name, make_tag, recognise_typed_csv
 from edgetrain.models.inference.predictor import Predictor

@@ -49,9 +49,9 @@ from edgetrain.inputs.refusals import (
     make_wrong_input_error,
     name_instances,
 )
+from edgetrain.inputs.tables.endings import COMPRESSED_ENDINGS
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.inputs.tables.reading import Reading
-from edgetrain.inputs.tables.spec import COMPRESSED_ENDINGS
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.warehouse_files import gather_tables
 from edgetrain.inputs.tables.warehouses import survey_parts

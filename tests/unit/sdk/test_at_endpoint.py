@@ -12,6 +12,7 @@ from edgetrain import limits
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
+from edgetrain.sdk.wording.boundary import word_for_python
 from tests.helpers.fakes.api import FakeEndpoints, FakeVersions
 from tests.helpers.fakes.images import jpeg, png
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
@@ -33,7 +34,7 @@ class Served:
         self.versions.promote("pumps", 1)
 
     def predict(self, data: Any) -> Any:
-        return predict_at_endpoint(self.versions, self.endpoints, "pumps", data)
+        return word_for_python()(predict_at_endpoint)(self.versions, self.endpoints, "pumps", data)
 
     def check(self, data: Any) -> Any:
         """Compare the endpoint's answers with those of this machine."""

@@ -13,7 +13,7 @@ from edgetrain.datasets.labels.paths import label_by_pattern
 from edgetrain.datasets.labels.tables import FileFinder, read_file_tables
 from edgetrain.datasets.opening import open_folder
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.spec import ENDINGS, strip_table_ending
+from edgetrain.inputs.tables.endings import ENDINGS, strip_table_ending
 from edgetrain.inputs.tables.table_files import select_tables
 
 CSV = b"a,b\n1,2\n"

@@ -3,16 +3,16 @@
 import pandas as pd
 import pytest
 
+from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.labels import with_tags
-from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.inputs.tables.tags import are_tags, count_tags, skip_new_tags
 
 LABELS = ("rust", "leak", "bent, left")
 
 
 def table_of(cells):
-    return table_of_frame("parts", pd.DataFrame({"defects": cells}))
+    return convert_to_table("parts", pd.DataFrame({"defects": cells}))
 
 
 @pytest.mark.parametrize(
