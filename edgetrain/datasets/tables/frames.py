@@ -82,9 +82,9 @@ def _flatten(table: Table) -> Table:
     columns: list[Cells] = []
     categorical = set[int]()
     for place, (name, cells) in enumerate(zip(table.names, table.columns, strict=True)):
-        first = next((cell for cell in cells if cell is not None), None) if cells.dtype == object else None
+        kinds = {*map(type, cells)} if cells.dtype == object else set()
         # A tuple may be a category.
-        if isinstance(first, Mapping | list | np.ndarray):
+        if any(issubclass(kind, Mapping | list | np.ndarray | set | frozenset) for kind in kinds):
             for field, values in flatten_column(name, cells.tolist()):
                 names.append(field)
                 columns.append(np.array(values, object))

@@ -40,16 +40,20 @@ def flatten_column(name: str, cells: Sequence[Any]) -> Iterator[tuple[str, Seque
         for key in dict.fromkeys(key for cell in filled for key in cell):
             yield from flatten_column(f"{name}.{key}", [None if cell is None else cell.get(key) for cell in cells])
         return
+    if all(isinstance(cell, str) or _is_texts(cell) for cell in filled):
+        yield name, [join_texts(cell) if isinstance(cell, list | tuple) else cell for cell in cells]
+        return
     if all(isinstance(cell, list | tuple) for cell in filled):
         items = [item for cell in filled for item in cell if item is not None]
-        if all(isinstance(item, str) for item in items):
-            yield name, [None if cell is None else join_texts(cell) for cell in cells]
-            return
         if all(isinstance(item, Real) for item in items) and len(lengths := {*map(len, filled)} - {0}) == 1:
             for place in range(lengths.pop()):
                 yield f"{name}.{place}", [cell[place] if cell else None for cell in cells]
             return
     yield name, [None if cell is None else str(cell) for cell in cells]
+
+
+def _is_texts(cell: Any) -> bool:
+    return isinstance(cell, list | tuple) and all(isinstance(item, str | None) for item in cell)
 
 
 def list_fields(names: Collection[str]) -> dict[str, list[str]]:
