@@ -27,6 +27,7 @@ EXTRAS = {
     "edgetrain.deployment.handlers": {"local"},
     "edgetrain.common.model_writer": {"tasks"},
     "edgetrain.inputs.tables.arrow_cells": {"tasks"},
+    "edgetrain.inputs.tables.arrow_text": {"tasks"},
     "edgetrain.inputs.tables.parquet": {"tasks"},
     "edgetrain.inputs.tables.table_logs": {"tasks"},
     "edgetrain.common.text": {"tasks"},
@@ -36,8 +37,8 @@ EXTRAS = {
     "stacks": {"deploy"},
     "training_jobs": {"serve", "tasks"},
 }
-#: These are installed with boto3 and TensorFlow, in the same release.
-BROUGHT = {"botocore", "keras"}
+#: These are installed with boto3, TensorFlow and pydantic, in the same release.
+BROUGHT = {"botocore", "keras", "pydantic_core"}
 #: A table with a log is refused with the name of its library, which the user then installs.
 ON_REQUEST = {("edgetrain.inputs.tables.table_logs", name) for name in ("deltalake", "hudi", "pyiceberg")}
 #: The core installation.
