@@ -20,13 +20,10 @@ from itertools import islice, takewhile
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from botocore.exceptions import ClientError
-
 from edgetrain import limits
 from edgetrain.common.reporter import Counter
 from edgetrain.errors import DataFileInvalid, ObjectNotFound, TransientError
 from edgetrain.storage.base import ListedObject, ObjectStore
-from edgetrain.storage.failures import code_of
 
 #: The file with the tag of each copied object. The readers ignore it, because it is hidden.
 RECORD: Final = ".edgetrain-mirror.json"
@@ -161,7 +158,10 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
 
 def _refuse_part_of_table(store: ObjectStore, prefix: str) -> None:
     """Raise `DataFileInvalid` if a table with a log lies above the prefix. A copy would lack that log."""
+    from botocore.exceptions import ClientError
+
     from edgetrain.inputs.tables.table_logs import LOG_FORMATS
+    from edgetrain.storage.failures import code_of
 
     parts = prefix.strip("/").split("/") if prefix else []
     for above in ("".join(f"{part}/" for part in parts[:depth]) for depth in reversed(range(len(parts)))):
