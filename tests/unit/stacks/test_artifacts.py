@@ -36,14 +36,16 @@ ENTRY_POINTS = {
     "program": ("edgetrain.tasks.*",),
     "notebook": ("edgetrain.*", "stacks.*", "training_jobs.*"),
 }
+#: The libraries of tables with a log. A table is refused with the name of the one that it needs.
+OF_LOGS = {"deltalake", "hudi", "pyiceberg"}
 #: Image -> packages that its code imports only for work that it never gets.
 NOT_USED = {
-    # A request cannot have workbooks and Parquet files.
-    "serve": {"pyarrow", "python_calamine"},
+    # A request cannot have workbooks and Parquet files, and its JSON is parsed whole.
+    "serve": {"pyarrow", "python_calamine", "ijson", *OF_LOGS},
     # A job reads imported arrays, finds its pretrained weights in its archive, and writes no ONNX.
-    "train": {"pyarrow", "python_calamine", "huggingface_hub", "onnx", "onnxruntime"},
+    "train": {"pyarrow", "python_calamine", "huggingface_hub", "onnx", "onnxruntime", *OF_LOGS},
     # A site refuses Parquet files by name, unless its owner adds this package.
-    "site": {"pyarrow"},
+    "site": {"pyarrow", *OF_LOGS},
 }
 
 
@@ -116,7 +118,9 @@ def test_an_image_installs_every_other_package_that_it_imports(graph, folders, i
     installed = locked(folders[image] / "requirements" / f"{image}.lock").keys()
     distributions = packages_distributions()
     imported = {name.partition(".")[0] for name in list_imported(graph, image)} - {*OURS, *sys.stdlib_module_names}
-    missing = {name for name in imported if installed.isdisjoint(map(canonicalize_name, [name, *distributions[name]]))}
+    missing = {
+        name for name in imported if installed.isdisjoint(map(canonicalize_name, [name, *distributions.get(name, ())]))
+    }
     assert missing == NOT_USED[image]
 
 
