@@ -97,7 +97,7 @@ class FolderOptions:
 
     @property
     def names_clients(self) -> bool:
-        """Whether the files' names are the clients: no column names those, and none are made up."""
+        """Whether each file is a client, because neither `--client-column` nor `--clients` is given."""
         return self.clients is None and self.tables.client_column is None
 
     @property

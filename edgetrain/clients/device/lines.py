@@ -45,7 +45,7 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_instances
 
 LINE_END: Final = re.compile(r"\r\n|\r|\n")
-#: What stands for bytes that are not text. Valid text has no such characters.
+#: The decoder replaces invalid bytes with these characters, which valid text never has.
 NOT_TEXT: Final = re.compile("[\udc80-\udcff]")
 #: An error handler for this, because `surrogateescape` cannot escape the bytes of UTF-16.
 KEEP_FAULT: Final = "edgetrain.keep_fault"

@@ -78,7 +78,7 @@ def list_client_files(
 ) -> dict[str, Path]:
     """Return the files with these endings by their paths in a folder, or a single file. The remarks get the others.
 
-    Among tables, a warehouse's folder stands for its files. `list_tables` explains the other arguments.
+    A warehouse's folder is returned as one table. `list_tables` explains the other arguments.
 
     Raises:
         DataFileInvalid: no file has one of the endings.

@@ -83,7 +83,7 @@ class TableOptions:
 
     @property
     def names_clients(self) -> bool:
-        """Whether the tables' names are the clients: no column names those, and none are made up."""
+        """Whether each table is a client, because neither `--client-column` nor `--clients` is given."""
         return self.client_column is None and self.clients is None
 
 
