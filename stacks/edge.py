@@ -27,15 +27,16 @@ from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.contracts.scopes import written
 from edgetrain.deployment.constructs.layers import Layers
-from edgetrain.deployment.constructs.least_privilege_function import PART
+from edgetrain.deployment.constructs.least_privilege_function import PART, LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT
+from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.routes.base import ApiRoute
-from stacks.constructs.answer_file import create_answer_file
+from edgetrain.server.api.routes.functions import FUNCTIONS
 from stacks.constructs.fleet_watch import create_fleet_watch
 from stacks.constructs.http_api import HttpApi, Route
 from stacks.constructs.promotion_workflow import PromotionWorkflow
@@ -49,7 +50,7 @@ from stacks.inference import InferenceStack, look_up_endpoints
 from stacks.packaging.setup import SetupArchives
 from stacks.project import LAMBDAS
 from stacks.routes.devices import AUTHORISER, create_device_authoriser
-from stacks.routes.functions import FUNCTIONS, RouteFunctions
+from stacks.routes.functions import RouteFunctions
 from stacks.settings import read_integer_setting, read_matching_setting
 
 KeepImages = Literal["day", "never"]
@@ -162,9 +163,6 @@ class EdgeStack(Stack):
         promotion = PromotionWorkflow(
             self, "Promotion", storage=storage, inference=inference, target=target, layers=layers, lambdas=lambdas
         )
-        answer_file = create_answer_file(
-            self, storage=storage, inference=inference, target=target, layers=layers, lambdas=lambdas
-        )
         route_functions = RouteFunctions(
             stack=self,
             target=target,
@@ -175,13 +173,12 @@ class EdgeStack(Stack):
             inference=inference,
             federated=federated,
             promotion=promotion,
-            answer_file=answer_file.function.function_arn,
             urls={"SIGN_IN_URL": sign_in_url, "API_URL": api.url},
             keeps_images=settings.keep_images == "day",
             idle_poll_seconds=settings.idle_poll_seconds,
             signs_rollouts=settings.api_rollouts,
         )
-        functions = {name: route_functions.create(name) for name in FUNCTIONS}
+        functions: dict[str, LeastPrivilegeFunction] = {name: route_functions.create(name) for name in FUNCTIONS}
         # The authoriser verifies devices' signatures, so it needs the layer for that.
         signatures = layers.select_layers("signatures")
         authoriser = create_device_authoriser(
@@ -199,12 +196,7 @@ class EdgeStack(Stack):
         )
         page = f"{site.url}/"
         client = WebClient(self, "WebClient", identity=identity, callback_urls=[page], logout_urls=[page])
-        # `FUNCTIONS` maps each function's name to its routes by name. Several routes may share one function.
-        routes = {
-            name: _build_route(route, functions[function].function)
-            for function, served in FUNCTIONS.items()
-            for name, route in served.items()
-        }
+        routes = {name: _build_route(route, functions[route.needs.function].function) for name, route in ROUTES.items()}
         authorizer = api.add_routes(
             routes,
             issuer=f"https://cognito-idp.{self.region}.amazonaws.com/{identity.pool.user_pool_id}",
@@ -212,8 +204,8 @@ class EdgeStack(Stack):
             devices=authoriser.function,
         )
         self.api = api
-        # By name: the routes' functions, the devices' authoriser, the steps of `Promotion`, and the three others.
-        self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions, "AnswerFile": answer_file}
+        # By name: the routes' functions, the devices' authoriser, the steps of `Promotion`, and the two ticks.
+        self.functions = {**functions, AUTHORISER: authoriser, **promotion.functions}
         self.functions["WatchFleet"] = create_fleet_watch(
             self, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
@@ -276,8 +268,8 @@ def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
         function=function,
         # `written` gives a scope's full name, as a token has it.
         scopes=tuple(written(scope) for scope in route.scopes),
-        rate=route.function.rate,
-        burst=route.function.burst,
+        rate=route.needs.rate,
+        burst=route.needs.burst,
         for_devices=route.for_devices,
     )
 

@@ -4,7 +4,11 @@ Code outside `deployment/`, such as the API's routes, declares its needs with th
 `edgetrain.deployment.constructs.access` converts them to IAM statements.
 """
 
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from itertools import chain
 from typing import Literal
 
 ExecutionAction = Literal["StartExecution", "DescribeExecution", "ListExecutions", "StopExecution"]
@@ -32,6 +36,10 @@ class Objects:
     #: Prefixes whose versions may be listed.
     lists_versions: tuple[str, ...] = ()
     tells_missing: bool = True
+
+    def list_prefixes(self) -> tuple[str, ...]:
+        """Return the prefixes for `s3:ListBucket`."""
+        return (*self.reads, *self.reads_versions, *self.lists) if self.tells_missing else self.lists
 
     def patterns(self) -> set[str]:
         """Return the patterns of all keys that may be read, written or deleted. Listed prefixes are not included."""
@@ -70,3 +78,50 @@ class Access:
     describes_jobs: bool = False
     #: Actions, each with the ARN of a state machine, or of all its executions.
     executions: tuple[tuple[ExecutionAction, str], ...] = ()
+
+
+def merge_access(parts: Sequence[Access]) -> Access:
+    """Return exactly the rights of all parts together, without repeats, because IAM limits the size of a role."""
+    return Access(
+        data=_merge_objects([part.data for part in parts]),
+        runs=_merge_objects([part.runs for part in parts]),
+        models=_merge_objects([part.models for part in parts]),
+        state_table=_merge_rows(rows for part in parts for rows in part.state_table),
+        endpoints=_merge_patterns(part.endpoints for part in parts),
+        answers=_merge_patterns(part.answers for part in parts),
+        describes_jobs=any(part.describes_jobs for part in parts),
+        executions=tuple(dict.fromkeys(pair for part in parts for pair in part.executions)),
+    )
+
+
+def _merge_objects(parts: Sequence[Objects]) -> Objects:
+    return Objects(
+        reads=_merge_patterns(part.reads for part in parts),
+        reads_versions=_merge_patterns(part.reads_versions for part in parts),
+        # The parts differ in `tells_missing`, so the prefixes that it stands for are spelt out.
+        lists=_merge_patterns(part.list_prefixes() for part in parts),
+        tells_missing=False,
+        writes=_merge_patterns(part.writes for part in parts),
+        writes_parts=_merge_patterns(part.writes_parts for part in parts),
+        deletes=_merge_patterns(part.deletes for part in parts),
+        deletes_versions=_merge_patterns(part.deletes_versions for part in parts),
+        lists_versions=_merge_patterns(part.lists_versions for part in parts),
+    )
+
+
+def _merge_patterns(groups: Iterable[Iterable[str]]) -> tuple[str, ...]:
+    """Return the patterns of all groups, except those that another one includes."""
+    patterns = dict.fromkeys(chain.from_iterable(groups))
+    return tuple(one for one in patterns if not any(other != one and fnmatchcase(one, other) for other in patterns))
+
+
+def _merge_rows(grants: Iterable[Rows]) -> tuple[Rows, ...]:
+    """Return one grant for each group of partitions that allow the same actions."""
+    actions = defaultdict[str, set[TableAction]](set)
+    for rows in grants:
+        for partition in rows.partitions:
+            actions[partition].update(rows.actions)
+    partitions = defaultdict[tuple[TableAction, ...], list[str]](list)
+    for partition, allowed in actions.items():
+        partitions[tuple(sorted(allowed))].append(partition)
+    return tuple(Rows(actions=allowed, partitions=tuple(names)) for allowed, names in partitions.items())

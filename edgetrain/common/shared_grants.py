@@ -22,14 +22,19 @@ READS_FLEET_SUMMARY: Final = (
     Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
     READS_SHARING,
 )
-#: Those of a function that sets, pauses and resumes schedules. It can read what they have spent, but not change it.
+#: Those of a function that shows schedules, with their attempts and what these have spent.
+READS_SCHEDULES: Final = (
+    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES,)),
+    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
+    Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"),)),
+)
+#: Those of a function that sets, pauses and resumes schedules. It cannot change what they have spent.
 CHANGES_SCHEDULES: Final = (
-    Rows(actions=("GetItem", "Query"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
+    *READS_SCHEDULES,
+    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SCHEDULES,)),
     Rows(
         actions=("PutItem",),
         partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION),
     ),
     Rows(actions=("DeleteItem",), partitions=(row_keys.DYNAMO_ATTENTION,)),
-    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
-    Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"),)),
 )

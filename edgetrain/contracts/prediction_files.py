@@ -1,6 +1,6 @@
 """A file that is sent for predictions: the query of its pieces, and the records that are stored while it is answered.
 
-The API stores the pieces, and the function AnswerFile reads the whole file and stores its answers in *parts*.
+The API stores the pieces, and its function then reads the whole file and stores its answers in *parts*.
 docs/adr/0012-web-app.md has the reasons.
 """
 

@@ -35,8 +35,8 @@ NEAR_TIMEOUT_PERCENT: Final = 90
 #: Failed invocations in one period. Single failures are retried.
 FUNCTION_ERRORS: Final = 3
 #: Functions of which a single failure is too many: nothing retries FailRun and FailTraining,
-#: and the caller of DetectObjects waits.
-NOT_RETRIED: Final = ("FailRun", "FailTraining", "DetectObjects")
+#: and the caller of Predictions waits.
+NOT_RETRIED: Final = ("FailRun", "FailTraining", "Predictions")
 #: 5xx responses in one period. A single one may come from an endpoint that has just started.
 SERVER_ERRORS: Final = 5
 #: Milliseconds. A serverless endpoint's first response after an idle hour takes some seconds.
@@ -164,9 +164,7 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     }
     # Of the stack Edge, only these get their own alarm. The other routes' failures count as the API's 5xx.
     errors |= {
-        name: api.get_lambda_metric(name, "Errors", "Sum")
-        for name in api.functions
-        if name in ("DetectObjects", *TICKS)
+        name: api.get_lambda_metric(name, "Errors", "Sum") for name in api.functions if name in ("Predictions", *TICKS)
     }
     return {
         **{
@@ -203,7 +201,7 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
 def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     """Return the API's alarms.
 
-    Among the routes, only DetectObjects has a separate alarm. A failure of any other counts here, as a 5xx response.
+    Of the API's functions, only Predictions has its own alarm. A failure of any other counts here, as a 5xx response.
     """
     return {
         "ApiServerErrors": AlarmSpec(

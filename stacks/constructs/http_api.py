@@ -1,4 +1,4 @@
-"""The HTTP API: one stage, a function for each route, with its authorisation and rate limit."""
+"""The HTTP API: one stage, and the routes with their functions, authorisation and rate limits."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -103,6 +103,8 @@ class HttpApi(Construct):
             throttling_rate_limit=limits.API_RATE, throttling_burst_limit=limits.API_BURST
         )
         self._settings = settings
+        #: By the path of a function's construct.
+        self._integrations: dict[str, integrations.HttpLambdaIntegration] = {}
         #: The API's own host, without a scheme.
         self.host = f"{self.api.api_id}.execute-api.{Stack.of(self).region}.amazonaws.com"
         self.url = f"https://{self.host}/{STAGE}"
@@ -140,23 +142,32 @@ class HttpApi(Construct):
         It is behind `authorizer` if it has scopes or is for devices, and public otherwise.
         """
         protected = bool(route.scopes) or route.for_devices
-        added = apigateway.HttpRoute(
-            self,
-            construct_id,
-            http_api=self.api,
-            route_key=apigateway.HttpRouteKey.with_(route.path, route.method),
-            integration=integrations.HttpLambdaIntegration(
+        path = route.function.node.path
+        is_first = path not in self._integrations
+        if is_first:
+            self._integrations[path] = integrations.HttpLambdaIntegration(
                 "Integration",
                 route.function,
                 payload_format_version=apigateway.PayloadFormatVersion.VERSION_2_0,
                 # The CDK allows at most 29 seconds, one less than API Gateway's limit.
                 timeout=Duration.seconds(limits.HTTP_API_TIMEOUT_SECONDS - 1),
-                # API Gateway may then invoke the function only for this route's path.
-                scope_permission_to_route=True,
-            ),
+                # One permission covers all routes of this API. The function answers only its own.
+                scope_permission_to_route=False,
+            )
+        added = apigateway.HttpRoute(
+            self,
+            construct_id,
+            http_api=self.api,
+            route_key=apigateway.HttpRouteKey.with_(route.path, route.method),
+            integration=self._integrations[path],
             authorizer=authorizer if protected else apigateway.HttpNoneAuthorizer(),
             authorization_scopes=list(route.scopes) or None,
         )
+        if is_first:
+            # The CDK has put the integration and the permission below the function's first route. In an update,
+            # requests must not be led to a function before API Gateway may invoke it.
+            (permission,) = (child for child in added.node.children if isinstance(child, lambda_.CfnPermission))
+            added.node.find_child("Integration").node.add_dependency(permission)
         if not protected:
             # This accepts cdk-nag's finding that the route has no authorisation.
             acknowledge(added, {"AwsSolutions-APIG4": PUBLIC_ROUTE_REASON})

@@ -20,6 +20,7 @@ from edgetrain import limits
 from edgetrain.common.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
 from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
 from edgetrain.deployment.constructs.served_endpoint import VARIANT
+from edgetrain.server.api.routes import ROUTES
 
 PERIOD: Final = Duration.minutes(5)
 HOUR: Final = Duration.hours(1)
@@ -74,15 +75,16 @@ class FunctionMetrics:
     ) -> cloudwatch.Metric:
         """Return a custom metric of `edgetrain.common.telemetry.KINDS`.
 
-        Its `name` begins with that of the function that writes it.
+        Its `name` begins with that of the function or the route that writes it.
 
         Raises:
             KeyError: there is no such metric.
         """
         KINDS[name]  # only for the KeyError, so that a misspelt name fails the synthesis
-        # One function's name may begin with another's (`GetRun`, `GetRunDetails`), so the longest match is taken.
-        state = max((state for state in self.functions if name.startswith(state)), key=len)
-        return self._get_custom_metric(name, state, statistic, label, period)
+        functions = {route: one.needs.function for route, one in ROUTES.items()} | {one: one for one in self.functions}
+        # One name may begin with another (`GetRun`, `GetRunDetails`), so the longest match is taken.
+        writer = max(filter(name.startswith, functions), key=len)
+        return self._get_custom_metric(name, functions[writer], statistic, label, period)
 
     def by_reason(self, name: str) -> cloudwatch.MathExpression:
         """Return a metric with one line for each reason. It is only for dashboards: alarms do not support searches."""
@@ -191,7 +193,7 @@ class ApiMetrics(FunctionMetrics):
         return cloudwatch.Metric(
             namespace=self.namespace,
             metric_name="DetectObjectsBestScore",
-            dimensions_map={SERVICE: to_folder_name("DetectObjects"), TASK: task},
+            dimensions_map={SERVICE: to_folder_name(ROUTES["DetectObjects"].needs.function), TASK: task},
             statistic="Average",
             period=HOUR,
             label=task,
@@ -200,7 +202,7 @@ class ApiMetrics(FunctionMetrics):
     def get_stalled_metric(self) -> cloudwatch.Metric:
         """Return the percentage of devices' reports about a stalled roll-out, over an hour."""
         # Each report writes 100 if its roll-out has stalled, and otherwise 0, so the average is the percentage.
-        return self._get_custom_metric("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
+        return self.get_state_metric("AddDeviceReportStalled", statistic="Average", period=HOUR)
 
     def get_rollout_metrics(self) -> dict[str, cloudwatch.IMetric]:
         """Return the metrics `failed` (devices on which a version failed) and `halted` (roll-outs that have halted)."""

@@ -35,18 +35,17 @@ from edgetrain.deployment.constructs.least_privilege_function import LeastPrivil
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
+from edgetrain.server.api.models.routes import ROLL_OUT_MODEL
 from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
 from edgetrain.server.operations.grants import RUN_RECORDS, SCHEDULING
 from stacks.central_settings import CentralSettings
 from stacks.constructs.single_step import create_single_step_machine
-from stacks.routes.functions import FUNCTIONS, RouteFunctions
+from stacks.routes.functions import RouteFunctions
 
 NAME: Final = "RunSchedules"
 #: How often the call for a due time of `-c retrain` is retried. The pauses double from a minute, and so add up to about
 #: eight and a half hours.
 DELIVERY_RETRIES: Final = 9
-# The declaration of the API's function that signs roll-outs. The schedules get the same grants for signing.
-ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
 # What both functions read, before their own grants are added.
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),

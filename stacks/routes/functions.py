@@ -9,21 +9,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Final
 
 from aws_cdk import ArnFormat, Duration, Stack
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_kms as kms
 
+from edgetrain import limits
 from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import INCOMING
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.sites.waking import grant_wake_sites
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.server.api.http import CHANGES_TABLE
-from edgetrain.server.api.routes import routes_by_function
 from edgetrain.server.api.routes.base import (
     DATA,
     KEEPS_ANSWERS,
@@ -32,29 +30,15 @@ from edgetrain.server.api.routes.base import (
     RECORDS_CHANGES,
     RUNS,
     STATE_TABLE,
-    Function,
+    FunctionName,
+    Needs,
 )
+from edgetrain.server.api.routes.functions import FUNCTIONS
 from stacks.constructs.central_workflow import CENTRAL_MACHINE
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.federated import FederatedStack
 from stacks.inference import Inference
 from stacks.references import look_up
-
-#: The order in which the functions are created, so that the template stays comparable with its snapshot in the tests.
-#: A new function needs no entry: it comes last.
-ORDER: Final = (
-    *("DetectObjects", "SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"),
-    *("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun"),
-    *("PlanRun", "GetLabels", "GetLatestModel", "ListModelVersions", "DownloadModel"),
-    *("ListModels", "StartPromotion", "RollOutModel", "GetOpenapi", "ListTasks"),
-    *("GetNextTask", "AddHeartbeat", "AddUpdate", "GetSiteWork", "AddSiteAnswer"),
-    *("RemoveSite", "EnrolDevice", "GetDeviceModel", "AddDeviceReport", "AddDeviceFeedback"),
-    *("ListFleet", "ChangeFleet", "InviteToFleet"),
-)
-_ROUTES: Final = routes_by_function()
-#: The routes of each function, by their names.
-# A dict keeps a repeated key at its first position, so the names in `ORDER` come first, and then the others.
-FUNCTIONS: Final = {name: _ROUTES[name] for name in (*ORDER, *_ROUTES)}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,7 +55,6 @@ class RouteFunctions:
         inference: The SageMaker endpoints.
         federated: The stack with the state machine of runs, and with the mask keeper.
         promotion: The state machine that promotes versions.
-        answer_file: The ARN of the function that answers files for predictions.
         urls: Further variables that a function may declare, such as `API_URL`, with their values.
         keeps_images: Whether images that are sent for detection are stored.
         signs_rollouts: Whether the API may sign roll-outs.
@@ -87,82 +70,75 @@ class RouteFunctions:
     inference: Inference
     federated: FederatedStack
     promotion: PromotionWorkflow
-    answer_file: str
     urls: Mapping[str, str]
     keeps_images: bool
     signs_rollouts: bool
     idle_poll_seconds: int | None
 
-    def create(self, name: str) -> LeastPrivilegeFunction:
-        """Create the function `name`, a key of `FUNCTIONS`, with the grants and variables that its routes declare."""
-        # All routes of a function share one declaration of it, so the first route's is taken.
-        spec = next(iter(FUNCTIONS[name].values())).function
-        # With `-c api_rollouts=no`, the function that would sign roll-outs exists, but loses its grants.
-        if "Sign" in spec.publisher and not self.signs_rollouts:
-            spec = replace(spec, access=Access(), publisher=())
-        # Calls of routes that change something go into the record of changes, which needs a grant and a variable.
-        if any(route.is_recorded for route in FUNCTIONS[name].values()):
-            access = replace(spec.access, state_table=(*spec.access.state_table, RECORDS_CHANGES))
-            spec = replace(spec, access=access, variables=(*spec.variables, CHANGES_TABLE))
-        if any(route.is_action for route in FUNCTIONS[name].values()):
-            spec = replace(spec, access=replace(spec.access, state_table=(*spec.access.state_table, KEEPS_ANSWERS)))
-        # The function gets only the variables that it declares, and none whose value is None. `MACHINE` is the ARN of
-        # `spec.machine`, which is FederatedTraining unless the declaration names another.
-        values = {**self._variables, MACHINE: self.machines[spec.machine][0]}
-        function = LeastPrivilegeFunction(
+    def create(self, name: FunctionName) -> LeastPrivilegeFunction:
+        """Create a function with the grants and variables that its routes declare."""
+        needs = self._apply_settings(FUNCTIONS[name])
+        made = LeastPrivilegeFunction(
             self.stack,
             f"{name}Function",
-            kind="route",
+            kind="routes",
             name=name,
             target=self.target,
-            layers=self.layers.select_layers(*spec.extras),
-            access=self._build_access(spec),
-            grants=self._build_grants(spec),
+            layers=self.layers.select_layers(*needs.extras),
+            access=self._build_access(needs),
+            grants=self._build_grants(needs),
             storage=self.storage,
-            environment={variable: value for variable in spec.variables if (value := values[variable]) is not None},
-            memory_mb=spec.memory_mb,
-            timeout=Duration.seconds(spec.seconds),
+            environment={one: value for one in needs.variables if (value := self._variables[one]) is not None},
+            memory_mb=needs.memory_mb,
+            timeout=Duration.seconds(needs.seconds),
             lambdas=self.lambdas,
-            is_traced=spec.is_traced,
-            reads_quota=spec.reads_quota,
+            is_traced=not needs.is_polled,
+            reads_quota=needs.reads_quota,
             waits_for_migration=True,
         )
-        if spec.wakes_sites:
-            grant_wake_sites(function, function.role)
-        return function
-
-    def _build_access(self, spec: Function) -> Access:
-        """Return the function's own grants, with those on endpoints and on executions."""
-        # A function that invokes endpoints gets no grant on executions. In DataBucket it may at most write the images
-        # that callers send, and cannot read them again.
-        if spec.endpoints == "invokes":
-            stores = self.keeps_images and "PICTURES_BUCKET" in spec.variables
-            return replace(
-                spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=self.inference.arns
+        if needs.wakes_sites:
+            grant_wake_sites(made, made.role)
+        if needs.works_in_background:
+            # This is a separate policy, because the function refers to its role.
+            itself = iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[made.function.function_arn])
+            iam.Policy(made, "InvokesItself", statements=[itself], roles=[made.role])
+            # The first attempt deletes the file, so a second one would have nothing to read.
+            made.function.configure_async_invoke(
+                retry_attempts=0, max_event_age=Duration.seconds(limits.PREDICTION_FILE_EVENT_SECONDS)
             )
-        machine = self.machines[spec.machine][0]
-        actions = (*((spec.machine, action) for action in spec.executions), *spec.other_executions)
+        return made
+
+    def _apply_settings(self, needs: Needs) -> Needs:
+        """Return a function's needs without the grants that the deployment's settings withhold."""
+        if "Sign" in needs.publisher and not self.signs_rollouts:
+            # It still records the requests that it refuses.
+            return replace(needs, access=Access(state_table=(RECORDS_CHANGES, KEEPS_ANSWERS)), publisher=())
+        if "PICTURES_BUCKET" in needs.variables and not self.keeps_images:
+            return replace(needs, access=replace(needs.access, data=Objects()))
+        return needs
+
+    def _build_access(self, needs: Needs) -> Access:
+        """Return the function's own grants, with those on endpoints and on executions."""
+        actions = (*(("FederatedTraining", action) for action in needs.executions), *needs.other_executions)
         return replace(
-            spec.access,
+            needs.access,
+            endpoints=self.inference.arns if needs.invokes_endpoints else (),
             executions=tuple(
                 # These two actions apply to the state machine itself, and all others to its executions.
                 (action, self.machines[name][0 if action in ("StartExecution", "ListExecutions") else 1])
                 for name, action in actions
             ),
-            # The permission to answer task tokens of this state machine.
-            answers=(machine,) if spec.answers_rounds else (),
+            answers=(self.machines["FederatedTraining"][0],) if needs.answers_rounds else (),
         )
 
-    def _build_grants(self, spec: Function) -> list[iam.PolicyStatement]:
-        """Return the statements that `Access` cannot express: for the publisher's key and other functions."""
+    def _build_grants(self, needs: Needs) -> list[iam.PolicyStatement]:
+        """Return the statements that `Access` cannot express: for the publisher's key and the mask keeper."""
         grants = [
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
-            for action in spec.publisher
+            for action in needs.publisher
         ]
-        if spec.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
+        if needs.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
             grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
-        if spec.starts_answering:
-            grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[self.answer_file]))
         return grants
 
     @cached_property
@@ -212,8 +188,8 @@ class RouteFunctions:
             ),
             "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),
             "SERVER_MEMORY_MB": str(self.federated.memory.server_mb),
+            MACHINE: self.machines["FederatedTraining"][0],
             "PROMOTION_ARN": self.promotion.state_machine.state_machine_arn,
-            "ANSWER_FILE": self.answer_file,
             "MASK_KEEPER": self.federated.mask_keeper,
             "PUBLISHER_KEY": self.publisher.key_id,
             "API_ROLLOUTS": "yes" if self.signs_rollouts else "no",

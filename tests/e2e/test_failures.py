@@ -94,7 +94,7 @@ def test_too_many_requests(site, see, image_files, watch):
 def test_the_service_is_busy(site, see, image_files, watch):
     watch.expect("503")
     page = see()
-    with throttled_function(site.api, "DetectObjects"):
+    with throttled_function(site.api, "Predictions"):
         page.choose(image_files["chelsea"])
         assert page.message() == "The service is busy. Try again in a moment."
     page.page.get_by_role("button", name="Try again").click()

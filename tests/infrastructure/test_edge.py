@@ -3,6 +3,7 @@ and the functions with their grants and alarms.
 """
 
 import json
+from fnmatch import fnmatchcase
 from typing import Any
 
 import pytest
@@ -95,37 +96,33 @@ BY_DEVICE = "ByDevice"
 DEVICES = {"GetDeviceModel", "AddDeviceReport", "AddDeviceFeedback", *(route for route in ROUTES if BY_DEVICE in route)}
 DEVICES |= {"AddEvaluation", "GetSiteWork", "GetSiteProgram", "AddSiteAnswer", "DeclareSite", "RemoveSite"}
 AUTHORISER = "AuthoriseDevice"
-#: Route -> its function.
-SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
-    **dict.fromkeys(("ListServedTasks", "GetServedTask"), "GetLabels"),
-    **dict.fromkeys(("SendFilePiece", "GetFileAnswers", "DeletePredictionFile"), "PredictionFiles"),
-    "AddEvaluation": "AddUpdate",
-    "GetOutcome": "GetRun",
-    "GetSiteProgram": "GetSiteWork",
-    "GetVersionMonitoring": "GetMonitoring",
-    "GetState": "GetMonitoring",
-    "GetPlanOptions": "PlanRun",
-    "GetPromotion": "StartPromotion",
-    "RollBackModel": "RollOutModel",
-    **dict.fromkeys(("ListDevices", "ListSites"), "ListFleet"),
-    **dict.fromkeys(("InviteDevice", "InviteSite"), "InviteToFleet"),
-    **{
-        f"{verb}{noun}": "ChangeFleet"
-        for verb in ("Suspend", "Resume", "Revoke")
-        for noun in ("Device", "Fleet", "Site")
-    },
-    "RenameDevice": "ChangeFleet",
-    **dict.fromkeys(("SetSchedule", "PauseSchedule", "ResumeSchedule", "CompareVersions"), "PlanRun"),
-    "SetScheduleStages": "RollOutModel",
+#: Function -> its routes, without the twins for devices.
+SERVES = {
+    "Predictions": "MakePredictions DetectObjects ListServedTasks GetServedTask",
+    "PredictionFiles": "SendFilePiece GetFileAnswers DeletePredictionFile",
+    "Feedback": "SendFeedback ListFeedback GetFeedback ReviewFeedback",
+    "Viewing": "GetState ListRuns GetRun GetRunDetails ListModels ListModelVersions GetLatestModel GetLabels "
+    "DownloadModel",
+    "Control": "PlanRun GetPlanOptions LaunchRun StopRun WriteRunReport ListTrainings SetSchedule PauseSchedule "
+    "ResumeSchedule CompareVersions StartPromotion GetPromotion",
+    "RollOutModel": "RollOutModel RollBackModel SetScheduleStages",
+    "Monitoring": "ListDevices ListSites GetMonitoring GetVersionMonitoring ListChanges",
+    "Fleet": "InviteDevice InviteSite SuspendDevice ResumeDevice RevokeDevice RenameDevice SuspendFleet ResumeFleet "
+    "RevokeFleet SuspendSite ResumeSite RevokeSite",
+    "Rounds": "ListTasks GetNextTask AddHeartbeat AddUpdate AddEvaluation GetOutcome",
+    "Devices": "GetDeviceModel AddDeviceReport AddDeviceFeedback",
+    "Sites": "GetSiteWork GetSiteProgram AddSiteAnswer DeclareSite RemoveSite",
+    "Public": "EnrolDevice GetOpenapi",
 }
-FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion", "AnswerFile", *TICKS]
-#: Function -> the scope with which machine users reach its routes, besides that of people.
+SERVED_BY = {route: function for function, routes in SERVES.items() for route in routes.split()}
+FUNCTIONS = [*SERVES, AUTHORISER, "ServeVersion", *TICKS]
+#: Route -> the scope with which machine users reach it, besides that of people.
 OWN_SCOPES = {
     **dict.fromkeys(("ListFeedback", "GetFeedback", "ReviewFeedback"), "review"),
-    **dict.fromkeys(("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun", "PlanRun"), "runs"),
-    **dict.fromkeys(("WriteRunReport", "ListTrainings"), "runs"),
-    **dict.fromkeys(("ListModels", "ListModelVersions", "StartPromotion", "RollOutModel", "DownloadModel"), "release"),
-    **dict.fromkeys(("ListFleet", "ChangeFleet", "InviteToFleet", "ListChanges", "GetMonitoring"), "fleet"),
+    **dict.fromkeys(("ListRuns", "GetRun", "GetRunDetails", *SERVES["Control"].split()), "runs"),
+    **dict.fromkeys(("ListModels", "ListModelVersions", "DownloadModel", "StartPromotion", "GetPromotion"), "release"),
+    **dict.fromkeys(SERVES["RollOutModel"].split(), "release"),
+    **dict.fromkeys((*SERVES["Fleet"].split(), *SERVES["Monitoring"].split()), "fleet"),
 }
 FEEDBACK = {"SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"}
 CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdate", "GetOutcome"}
@@ -190,13 +187,12 @@ DELETES_FILES = {
     "s3:DeleteObjectVersion ${RunsBucket.Arn}/predictions/*",
 }
 KEEPS_FILES = {*reads("Runs", "predictions/*"), "s3:PutObject ${RunsBucket.Arn}/predictions/*", *DELETES_FILES}
-#: Function -> the purpose of its role, except for log and traces.
+#: What a route needs, or a function that serves none, except for log and traces. Routes with the same needs stand once.
 #: Listing a prefix finds the newest version, and tells missing keys.
 GRANTS = {
-    "MakePredictions": ENDPOINTS,  # no bucket and no table: it cannot store an input
-    "PredictionFiles": {*KEEPS_FILES, "lambda:InvokeFunction ${AnswerFileFunction.Arn}"},
+    "MakePredictions": ENDPOINTS,
     # It cannot read a model's weights.
-    "AnswerFile": {*KEEPS_FILES, *reads("Models", *LABELS, ONNX, "models/*/reference.json"), *ENDPOINTS},
+    "SendFilePiece": {*KEEPS_FILES, *reads("Models", *LABELS, ONNX, "models/*/reference.json"), *ENDPOINTS},
     "DetectObjects": {
         "s3:PutObject ${DataBucket.Arn}/incoming/*",
         *ENDPOINTS,
@@ -227,9 +223,14 @@ GRANTS = {
         *(f"s3:ListBucket ${{RunsBucket.Arn}} {key}" for key in ("runs/*/run.json", *ROUND)),
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         "dynamodb:BatchGetItem ${LedgerTable.Arn} RUN#*#CLIENT#*",
-        *rows("GetItem Query", "TICKETS#*"),
+        *rows("Query", "TICKETS#*"),
         *rows("GetItem", "OPEN#*"),
         *rows("BatchGetItem", "SITE-WORK#*", "RUN-INDEX", "RUNS"),
+        f"states:DescribeExecution {EXECUTIONS}",
+    },
+    "GetOutcome": {
+        *reads("Runs", ROUND[2]),
+        *rows("GetItem", "RUNS", "TICKETS#*"),
         f"states:DescribeExecution {EXECUTIONS}",
     },
     "LaunchRun": {
@@ -246,7 +247,8 @@ GRANTS = {
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         *(f"states:{action}Execution {EXECUTIONS}" for action in ("Describe", "Stop")),
     },
-    "GetLabels": {
+    "GetLabels": {*reads("Models", *LABELS, ONNX, MANIFEST), "s3:ListBucket ${ModelsBucket.Arn} models/*"},
+    "GetServedTask": {
         *reads(
             "Models", *LABELS, ONNX, MANIFEST, "models/*/access.json", "models/*/manifest.sig", "models/*/lapse.json"
         ),
@@ -361,22 +363,10 @@ GRANTS = {
         "s3:ListBucket ${RunsBucket.Arn} trainings/*",
         f"states:DescribeExecution {EXECUTIONS.replace('${TrainingFederatedTraining.Name}', '*CentralTraining*')}",
     },
-    # It writes nothing, reads no example, and cannot ask the mask keeper.
+    # It reads no example, and cannot ask the mask keeper.
     "PlanRun": {
         *reads("Data", *INDEX),
-        *reads(
-            "Models",
-            "programs/*",
-            "strategies/*",
-            MANIFEST,
-            *LABELS,
-            ONNX,
-            "models/*/weights.safetensors",
-            "models/*/deleted.json",
-            "models/*/program.tflite",
-            *OPENNESS,
-            "budgets/*",
-        ),
+        *reads("Models", "programs/*", "strategies/*", "models/*", "budgets/*"),
         *reads("Runs", RUN, *ROUND),
         *rows("GetItem Query", "RUNS", "SITES", "CHECK-INS#*"),
         *rows("GetItem", "PRIVACY", "ROLLOUTS"),
@@ -420,22 +410,28 @@ GRANTS = {
         *rows("BatchGetItem", "SOURCES"),
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
-    "ListFleet": {
+    "ListDevices": {
         *SHOWS_FLEET,
         *rows("Query", "SITES", "DEVICE-STATES#*"),
         *rows("BatchGetItem", "RUN-INDEX"),
         *rows("Query", "DEVICE-NAMES", "FLEET-MEMBERS"),
         *READS_TASK_DEVICES,
     },
-    "ChangeFleet": SHOWS_FLEET
+    "RevokeDevice": SHOWS_FLEET
     | rows("DeleteItem", "REPORTERS#*")
     | rows("BatchGetItem", "DEVICES")
     | rows("Query PutItem DeleteItem", "DEVICE-NAMES")
     | rows("Query", "FLEET-MEMBERS")
     | ENDS_SITE_WORK
     | rows("GetItem PutItem", "DEVICES", "SITES", "CHECK-INS#*", "NEWEST-CODES"),
-    # It writes nothing, and reads no weights and no example.
     "GetMonitoring": {
+        *reads("Models", MANIFEST),
+        "s3:ListBucket ${ModelsBucket.Arn} models/*",
+        *rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES"),
+        *rows("GetItem", "ATTEMPT-TOTALS"),
+        *rows("BatchGetItem", "ATTEMPTS#*"),
+    },
+    "GetState": {
         *reads("Data", "datasets/*/current.json", "datasets/*/index.json"),
         *reads("Runs", RUN, ROUND[1], *ROUND[-2:], "trainings/*/training.json", "trainings/*/outcome.json"),
         *reads("Models", MANIFEST, ONNX, COMPARISON, *LABELS, "programs/*/current.json", "programs/*/task.json"),
@@ -491,8 +487,8 @@ GRANTS = {
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
     "ListChanges": rows("Query", "CHANGES") | rows("BatchGetItem", "RUN-INDEX", "DEVICES"),
-    # It cannot read a code, change a device, or sign.
-    "InviteToFleet": {
+    # It cannot read a code, or sign.
+    "InviteSite": {
         *reads("Data", *INDEX),
         *reads("Models", "programs/*/current.json", "programs/*/task.json"),
         *rows("PutItem", "ENROLMENTS"),
@@ -511,11 +507,16 @@ def properties(assembly: Assembly, kind: str) -> dict[str, Any]:
     return {name: resource["Properties"] for name, resource in assembly.resources(EDGE, f"AWS::{kind}").items()}
 
 
+def widest(lines: set[str]) -> set[str]:
+    """Return the grants that no other one includes."""
+    return {line for line in lines if not any(other != line and fnmatchcase(line, other) for other in lines)}
+
+
 def expected(route: str, of_its_own: set[str]) -> set[str]:
     logs = f"${{{route}FunctionLogs.Arn}}"
     always = {f"logs:CreateLogStream {logs}", f"logs:PutLogEvents {logs}"}
     # These four record what the deployment changes by itself.
-    if route in RECORDING | {"AddDeviceReport", "ServeVersion", "WatchFleet", "RunSchedules"}:
+    if route in RECORDING | {"Devices", "ServeVersion", "WatchFleet", "RunSchedules"}:
         always |= rows("PutItem", "CHANGES")
     always |= rows("GetItem PutItem", "ACTIONS") if route in ACTING else set()
     # Every function that uses the table waits for its migration, except for the authoriser, whose rows never change.
@@ -527,9 +528,10 @@ def expected(route: str, of_its_own: set[str]) -> set[str]:
 
 
 @pytest.mark.parametrize("route", FUNCTIONS)
-def test_a_function_may_do_what_its_route_does_and_nothing_else(aws: Assembly, route: str) -> None:
+def test_a_function_may_do_what_its_routes_do_and_nothing_else(aws: Assembly, route: str) -> None:
     role = aws.resources(EDGE, "AWS::IAM::Role")[f"{route}FunctionRole"]
-    assert grants(role) == expected(route, GRANTS[route])
+    needed = set().union(*(GRANTS.get(one, ()) for one in SERVES.get(route, route).split()))
+    assert widest(grants(role)) == widest(expected(route, needed))
     assert "ManagedPolicyArns" not in role["Properties"]
     (trust,) = role["Properties"]["AssumeRolePolicyDocument"]["Statement"]
     assert trust["Principal"] == {"Service": "lambda.amazonaws.com"}
@@ -551,9 +553,8 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
     }
     for route in ROUTES:
         declared = routes[f"Http{route}Route"]
-        assert text(declared["Target"]) == f"integrations/${{Http{route}RouteIntegration}}"
-        integration = integrations[f"Http{route}RouteIntegration"]
-        assert text(integration["IntegrationUri"]) == f"${{{SERVED_BY[route]}Function.Arn}}"
+        integration = integrations[text(declared["Target"]).removeprefix("integrations/${").removesuffix("}")]
+        assert text(integration["IntegrationUri"]) == f"${{{SERVED_BY[route.removesuffix(BY_DEVICE)]}Function.Arn}}"
         assert (integration["IntegrationType"], integration["PayloadFormatVersion"]) == ("AWS_PROXY", "2.0")
         assert integration["TimeoutInMillis"] == 29_000
         if route in PUBLIC:
@@ -566,8 +567,8 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
             assert declared["AuthorizationType"] == "JWT"
             assert text(declared["AuthorizerId"]) == "${HttpApiSignIn}"
             scopes = ["contribute"] if route in CONTRIBUTING else ["detect"]
-            if SERVED_BY[route] in OWN_SCOPES and route not in ("GetOutcome", "GetState"):
-                scopes.append(OWN_SCOPES[SERVED_BY[route]])
+            if route in OWN_SCOPES:
+                scopes.append(OWN_SCOPES[route])
             named = [f"edgetrain/{scope}" for scope in scopes]
             named = ["edgetrain/predict", "openid"] if "/prediction" in declared["RouteKey"] else named
             assert declared["AuthorizationScopes"] == [*named, "edgetrain/admin"]
@@ -590,7 +591,16 @@ def test_only_its_rule_calls_a_tick_each_minute(aws: Assembly, tick: str) -> Non
     assert (allowed["Principal"], text(allowed["SourceArn"])) == ("events.amazonaws.com", f"${{{tick}Tick.Arn}}")
 
 
-def test_a_function_may_only_be_invoked_by_its_route(aws: Assembly) -> None:
+def test_a_function_has_one_integration_which_waits_for_its_permission(aws: Assembly) -> None:
+    resources = aws.raw_template(EDGE)["Resources"]
+    integrations = [one for one in resources.values() if one["Type"] == "AWS::ApiGatewayV2::Integration"]
+    assert len(integrations) == len(SERVES)
+    for integration in integrations:
+        (permission,) = integration["DependsOn"]
+        assert resources[permission]["Properties"]["FunctionName"] == integration["Properties"]["IntegrationUri"]
+
+
+def test_a_function_may_only_be_invoked_by_the_api(aws: Assembly) -> None:
     permissions = {
         name: one for name, one in properties(aws, "Lambda::Permission").items() if not name.startswith(TICKS)
     }
@@ -598,10 +608,7 @@ def test_a_function_may_only_be_invoked_by_its_route(aws: Assembly) -> None:
     assert {
         (text(permission["FunctionName"]), text(permission["SourceArn"])) for permission in permissions.values()
     } == {
-        *(
-            (f"${{{SERVED_BY[route]}Function.Arn}}", f"{api}/*/*{key.partition(' ')[2]}")
-            for route, (key, _, _) in ROUTES.items()
-        ),
+        *((f"${{{function}Function.Arn}}", f"{api}/*/*/*") for function in SERVES),
         (f"${{{AUTHORISER}Function.Arn}}", f"{api}/authorizers/${{HttpApiDevice}}"),
     }
     for permission in permissions.values():
@@ -674,16 +681,10 @@ def test_no_other_origin_may_read_unless_it_is_named(aws: Assembly, settled: Ass
 
 
 def test_without_image_storage_no_function_can_store_any(settled: Assembly) -> None:
-    role = settled.resources(EDGE, "AWS::IAM::Role")["DetectObjectsFunctionRole"]
-    assert grants(role) == expected("DetectObjects", ENDPOINTS)
-    result = properties(settled, "Lambda::Function")["DetectObjectsFunction"]["Environment"]["Variables"]
-    assert set(result) == {
-        "ENDPOINTS",
-        "SHARED_ENDPOINT",
-        "LOG_LEVEL",
-        "POWERTOOLS_METRICS_NAMESPACE",
-        "POWERTOOLS_SERVICE_NAME",
-    }
+    role = settled.resources(EDGE, "AWS::IAM::Role")["PredictionsFunctionRole"]
+    assert widest(grants(role)) == widest(expected("Predictions", ENDPOINTS | GRANTS["GetServedTask"]))
+    variables = properties(settled, "Lambda::Function")["PredictionsFunction"]["Environment"]["Variables"]
+    assert "${DataBucket}" not in map(text, variables.values())
 
 
 def test_a_deployment_may_keep_every_function_from_signing(aws: Assembly, settled: Assembly) -> None:
@@ -699,7 +700,7 @@ def test_a_deployment_may_keep_every_function_from_signing(aws: Assembly, settle
     assert grants(settled.resources(EDGE, "AWS::IAM::Role")["RollOutModelFunctionRole"]) == expected(
         "RollOutModel", set()
     )
-    for name in ("RollOutModelFunction", "ListModelsFunction", "RunSchedulesFunction"):
+    for name in ("RollOutModelFunction", "ViewingFunction", "RunSchedulesFunction"):
         assert properties(settled, "Lambda::Function")[name]["Environment"]["Variables"]["API_ROLLOUTS"] == "no"
 
 

@@ -30,13 +30,10 @@ pytestmark = pytest.mark.essential
 
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
 WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}", "${LayersRuntime}"]
-WITH_IMAGES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]
-WITH_SIGNATURES = ["${LayersCode}", "${LayersDependencies}", "${LayersSignatures}"]
 WITH_ACCOUNTING = ["${LayersAccounting}", "${LayersCode}", "${LayersDependencies}"]
 KEEPER_VARIABLE = {"MASK_KEEPER": "${KeepMasksFunction.Arn}"}
-CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice", "RollOutModel", "InviteToFleet"}
 #: The functions of the stack Edge: those of routes, that of the state machine `Promotion`, and the ticks.
-OF_EDGE = [*ROUTES, "ServeVersion", "AnswerFile", *TICKS]
+OF_EDGE = [*ROUTES, "ServeVersion", *TICKS]
 
 
 def uses_table(assembly: Assembly, stack: str, name: str) -> bool:
@@ -79,15 +76,14 @@ def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
 @pytest.mark.parametrize("route", ROUTES)
 def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None:
     properties = aws.resources(EDGE, "AWS::Lambda::Function")[f"{route}Function"]["Properties"]
-    reads_images, result = ROUTES[route]
+    extras, memory, result = ROUTES[route]
     # The function answers before API Gateway gives up, and after its own requests have timed out.
-    if route in ("AddUpdate", "AddSiteAnswer"):  # except to join a large update, whose sender asks again
+    if route in ("Rounds", "Sites", "PredictionFiles"):  # except to join a large update, or to answer a file
         assert properties["Timeout"] == limits.LAMBDA_TIMEOUT_SECONDS
     else:
         assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
-    plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
-    plain = [*WITH_ACCOUNTING, "${LayersRuntime}"] if route == "PlanRun" else plain
-    assert sorted(map(text, properties["Layers"])) == (WITH_IMAGES if reads_images else plain)
+    assert sorted(map(text, properties["Layers"])) == sorted([*PLAIN, *(f"${{Layers{one}}}" for one in extras.split())])
+    assert properties["MemorySize"] == memory
     assert properties["Handler"] == "handler.handler"
     assert properties.get("TracingConfig") == (None if route in UNTRACED else {"Mode": "Active"})
     assert text(properties["LoggingConfig"]["LogGroup"]) == f"${{{route}FunctionLogs}}"
@@ -97,8 +93,8 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
         "POWERTOOLS_METRICS_NAMESPACE": EDGE,
         "POWERTOOLS_SERVICE_NAME": to_folder_name(route),
     }
-    names |= {"READS_QUOTA": "yes"} if route == "PlanRun" else {}
-    names |= KEEPER_VARIABLE if route in ("PlanRun", "InviteToFleet") else {}
+    names |= {"READS_QUOTA": "yes"} if route == "Control" else {}
+    names |= KEEPER_VARIABLE if route in ("Control", "Fleet") else {}
     names |= {"CHANGES_TABLE": "${LedgerTable}"} if route in RECORDING else {}
     names |= {"MIGRATION": "${LedgerTable}/api"} if route != "AuthoriseDevice" and uses_table(aws, EDGE, route) else {}
     assert {name: text(value) for name, value in properties["Environment"]["Variables"].items()} == {**result, **names}

@@ -75,7 +75,7 @@ def test_the_training_function_has_no_grants_on_data_and_ledger(aws: Assembly) -
 
 @pytest.mark.parametrize(
     ("stack", "name", "function"),
-    [(FEDERATED, "TrainingSites", "InviteDevices"), ("EdgetrainEdge", "EnrolDeviceFunctionSites", "EnrolDevice")],
+    [(FEDERATED, "TrainingSites", "InviteDevices"), ("EdgetrainEdge", "PublicFunctionSites", "Public")],
 )
 def test_two_functions_may_wake_sites_and_invoke_nothing_else_there(
     aws: Assembly, stack: str, name: str, function: str

@@ -27,7 +27,7 @@ WITH_PILLOW = ("pictures", "site")
 OF_A_SITE = ("dependencies", *EXTRA_DEPENDENCIES["site"], "site", "code")
 #: Functions that load a predictor, or describe or count a version's columns.
 WITH_COLUMNS = (
-    "answer_file",
+    "prediction_files",
     "evaluate_model",
     "promote_result",
     "register_model",
@@ -62,21 +62,21 @@ for line in sys.stdin:
 """
 #: Packages that functions import from the layers, in addition to our code and pydantic. Other functions import none.
 PACKAGES_OF = {
-    **dict.fromkeys(("add_update", "aggregate_tile", "close_round", "publish_model"), ("numpy", "safetensors")),
-    "add_site_answer": ("numpy", "safetensors"),
+    **dict.fromkeys(("rounds", "aggregate_tile", "close_round", "publish_model"), ("numpy", "safetensors")),
+    "sites": ("numpy", "safetensors"),
     "site_courier": ("numpy", "cryptography"),
     "site_train": ("numpy", "safetensors", "ai_edge_litert", "cryptography"),
-    "answer_file": ("numpy",),
+    "prediction_files": ("numpy",),
     "write_training_report": ("numpy",),
     "reserve_privacy": ("numpy",),
     "register_model": ("numpy",),
     "keep_masks": ("numpy", "safetensors", "cryptography"),
     **dict.fromkeys(
-        ("train_client", "evaluate_model", "score_model", "promote_result", "plan_run"),
+        ("train_client", "evaluate_model", "score_model", "promote_result", "control"),
         ("numpy", "safetensors", "ai_edge_litert"),
     ),
-    **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
-    **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
+    **dict.fromkeys(("predictions", "feedback", "devices"), ("numpy", "PIL")),
+    **dict.fromkeys(("public", "authorise_device", "roll_out_model", "fleet"), ("cryptography",)),
     "migrate": ("cryptography",),
 }
 #: Processes images with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF,
@@ -259,7 +259,7 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "NOISE_ROLE_ARN": "x",
         "KEEPER_TABLE": "x",
         "KEEPER_KEY": "x",
-        "ANSWER_FILE": "x",
+        "AWS_LAMBDA_FUNCTION_NAME": "x",
         "SITE_BUCKET": "x",
         "STATE_MACHINE": "x",
         "WAKES_PER_DAY": "1",

@@ -36,7 +36,7 @@ WATCHED = {
         f"{state}Errors": ("AWS/Lambda Errors", "Sum", 1 if state == "FailTraining" else 3)
         for state in CENTRAL_FUNCTIONS
     },
-    "DetectObjectsErrors": ("AWS/Lambda Errors", "Sum", 1),
+    "PredictionsErrors": ("AWS/Lambda Errors", "Sum", 1),
     "ApiServerErrors": ("AWS/ApiGateway 5xx", "Sum", 5),
     "ApiLatency": ("AWS/ApiGateway Latency", "p99", 10_000),
     **{
@@ -123,7 +123,7 @@ def test_an_alarm_uses_the_metric_in_its_name(aws: Assembly) -> None:
         operators = {"QuorumNearlyMissed": "LessThanOrEqualToThreshold"}
         assert alarm["ComparisonOperator"] == operators.get(name, "GreaterThanOrEqualToThreshold")
         of = {dimension["Name"]: text(dimension["Value"]) for dimension in alarm.get("Dimensions", [])}
-        if name.removesuffix("Errors") in [*FUNCTIONS, *CENTRAL_FUNCTIONS, "DetectObjects"]:
+        if name.removesuffix("Errors") in [*FUNCTIONS, *CENTRAL_FUNCTIONS, "Predictions"]:
             assert of == {"FunctionName": f"${{{name.removesuffix('Errors')}Function}}"}
         elif name.startswith("Api"):
             assert of == {"ApiId": "${HttpApi}", "Stage": "api"}
@@ -144,7 +144,7 @@ def test_both_causes_of_a_halt_raise_its_alarm(aws: Assembly) -> None:
     assert alarm["Threshold"] == 1
     assert [one["MetricStat"]["Metric"] for one in alarm["Metrics"][1:]] == [
         {"Namespace": EDGE, "MetricName": f"{name}Halted", "Dimensions": [{"Name": "service", "Value": folder}]}
-        for name, folder in (("AddDeviceReport", "add_device_report"), ("WatchFleet", "watch_fleet"))
+        for name, folder in (("AddDeviceReport", "devices"), ("WatchFleet", "watch_fleet"))
     ]
 
 

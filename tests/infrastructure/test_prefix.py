@@ -16,9 +16,9 @@ from tests.helpers.templates.reading import STACKS, Assembly
 
 LONGEST = "Blue-Green-2"
 #: Names that the CDK derives from the stack's name: those of a distribution's origins,
-#: and of the permissions of an authoriser and a rule.
+#: and of the permissions of the API, an authoriser and a rule.
 ORIGIN = re.compile(
-    r"(?:BlueGreen2)?(EdgetrainEdge(?:SiteDistributionOrigin\d|HttpApiDevice)|Edgetrain\w+?(?:RunSchedules|WatchFleet)Function)"
+    r"(?:BlueGreen2)?(EdgetrainEdge(?:SiteDistributionOrigin\d|HttpApi(?:Device)?)|Edgetrain[A-Za-z]+?Function)"
     r"[0-9A-F]{8}(?:(?:Permission)?[0-9A-F]{8})?"
 )
 

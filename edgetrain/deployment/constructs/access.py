@@ -12,6 +12,7 @@ exists outside this application, and the CDK only refers to it.
 """
 
 import json
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
@@ -75,11 +76,8 @@ def build_bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[ia
         if patterns:
             resources = [bucket.arn_for_objects(pattern) for pattern in patterns]
             yield iam.PolicyStatement(actions=list(actions), resources=resources)
-    # Without the right to list a key, S3 answers 403 instead of 404 if the key is missing. `tells_missing` is True
-    # unless the role is to do without that distinction.
-    listed_for_reading = {*objects.reads, *objects.reads_versions} if objects.tells_missing else set()
     for action, prefixes in (
-        ("s3:ListBucket", {*listed_for_reading, *objects.lists}),
+        ("s3:ListBucket", set(objects.list_prefixes())),
         ("s3:ListBucketVersions", objects.lists_versions),
     ):
         if prefixes:
@@ -124,16 +122,13 @@ def _build_state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.Poli
     )
 
 
-def _merge_rows(grants: Sequence[Rows]) -> list[Rows]:
-    """Return the same rights on the state table with one grant for each set of actions."""
-    merged: dict[frozenset[TableAction], Rows] = {}
+def _group_by_action(grants: Sequence[Rows]) -> list[Rows]:
+    """Return the same rights on the state table with one grant for each action."""
+    partitions = defaultdict[TableAction, set[str]](set)
     for rows in grants:
-        actions = frozenset(rows.actions)
-        earlier = merged.get(actions, rows)
-        # `dict.fromkeys` drops repeated partitions, and keeps the order.
-        partitions = dict.fromkeys((*earlier.partitions, *rows.partitions))
-        merged[actions] = Rows(actions=earlier.actions, partitions=tuple(partitions))
-    return list(merged.values())
+        for action in rows.actions:
+            partitions[action].update(rows.partitions)
+    return [Rows(actions=(action,), partitions=tuple(sorted(names))) for action, names in partitions.items()]
 
 
 def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
@@ -147,7 +142,7 @@ def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStateme
     # key adds 1,800 characters to a policy, and IAM limits a role's size, so the table's statements are merged then.
     table_grants: Sequence[Rows] = access.state_table
     if storage.key is not None:
-        table_grants = _merge_rows(table_grants)
+        table_grants = _group_by_action(table_grants)
     statements = [
         *build_bucket_statements(access.data, storage.data),
         *build_bucket_statements(access.runs, storage.runs),

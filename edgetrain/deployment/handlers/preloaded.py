@@ -8,6 +8,7 @@ look unused are needed. A module that is missing here still works: each function
 
 from typing import Final
 
+import aws_lambda_powertools.event_handler  # noqa: F401
 import boto3.dynamodb.transform
 import boto3.s3.inject  # noqa: F401 (modules are imported for the forks)
 
@@ -17,6 +18,7 @@ import edgetrain.deployment.handlers.stores
 import edgetrain.server.api.rounds.add_evaluation
 import edgetrain.server.api.rounds.add_update
 import edgetrain.server.api.rounds.get_next_task
+import edgetrain.server.api.routes.functions
 import edgetrain.server.api.runs.get_run
 import edgetrain.server.api.runs.list_runs
 import edgetrain.server.rounds.aggregate_tile

@@ -2,7 +2,7 @@
 
 They are not part of `Stores`, because they need `cryptography`, whose layer only some functions have.
 
-The Lambda handlers `roll_out_model` and `invite_to_fleet` in `lambdas/api/`, and `schedule_entry.py`, call these
+The Lambda handlers `roll_out_model` and `fleet` in `lambdas/api/`, and `schedule_entry.py`, call these
 functions. `Stores` gives them the function's environment variables, its AWS clients and its stores. Invitations need
 the key because an enrolment code contains its fingerprint.
 """

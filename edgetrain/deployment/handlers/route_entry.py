@@ -1,10 +1,10 @@
 """Adapt API Gateway's events to routes.
 
 A route is a plain function from `Request` to `Response` in `edgetrain.server.api`, which knows nothing of Lambda. Each
-handler in `lambdas/api/` binds its route to the stores, and passes it to `serve_route`:
+handler in `lambdas/api/` binds its routes to the stores, and passes them to `serve_routes`:
 
     stores = Stores()
-    handler = serve_route(partial(list_tasks, stores.models))
+    handler = serve_routes(ListTasks=partial(list_tasks, stores.models), ...)
 
 This module converts the event and the response, and turns expected errors into HTTP statuses. Each such error has a
 *code*, such as `body_invalid`, for which `status_of` returns the status.
@@ -15,6 +15,7 @@ sites pass the Lambda authoriser of `serve_authoriser`. A route's *key* is its m
 
 import base64
 import json
+import operator
 import os
 import time
 from collections.abc import Callable, Mapping
@@ -22,6 +23,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
+from aws_lambda_powertools import Logger
+from aws_lambda_powertools.utilities.typing import LambdaContext
 from botocore.exceptions import BotoCoreError, ClientError
 
 from edgetrain import __version__
@@ -40,28 +43,60 @@ Route = Callable[[Request], Response]
 JSON: Final = "application/json"
 
 
-def serve_route(route: Route, measures: Measures | None = None) -> Handler:
-    """Wrap a route in a Lambda handler for an HTTP API's events (payload 2.0).
+def serve_routes(measures: Measures | None = None, /, **routes: Route) -> Handler:
+    """Wrap a function's routes in a Lambda handler for an HTTP API's events (payload 2.0).
+
+    Each keyword is a route's name in `ROUTES` of `edgetrain.server.api.routes`. `measures` collects the routes'
+    metrics, if they have any.
+    """
+    # These are imported late, so that the authoriser starts without them.
+    from aws_lambda_powertools import event_handler
+
+    from edgetrain.server.api.routes import ROUTES
+
+    telemetry = Telemetry(measures or Measures())
+    answer = make_answerer(telemetry.logger)
+    router = event_handler.APIGatewayHttpResolver(debug=False)  # it would otherwise obey a variable, and log events
+
+    def add_route(key: str, route: Route) -> None:
+        method, path = key.split()
+
+        @router.route(path, method)
+        def respond() -> event_handler.Response[str]:
+            reply = answer(route, router.current_event.raw_event)
+            return event_handler.Response(reply["statusCode"], body=reply.get("body"), headers=reply["headers"])
+
+    for name, route in routes.items():
+        add_route(ROUTES[name].key, route)
+        if twin := ROUTES.get(f"{name}ByDevice"):
+            add_route(twin.key, route)
+
+    def resolve(event: dict[str, Any]) -> dict[str, Any]:
+        # API Gateway has authorised the caller for the route of this key. The router gets that route's path, and not
+        # the caller's, which its own patterns might match to another route. No route uses Lambda's context.
+        return router.resolve(event | {"rawPath": event["routeKey"].partition(" ")[2]}, LambdaContext())
+
+    return telemetry.observed(resolve)
+
+
+def make_answerer(logger: Logger) -> Callable[[Route, dict[str, Any]], dict[str, Any]]:
+    """Return the function that has a route answer an event.
 
     Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error.
-    The log has the route, the status and the code, but nothing that the caller sent. `measures` collects the route's
-    metrics, if it has any. If the Lambda function has the environment variable `CHANGES_TABLE`, calls that change
-    something are recorded in that table with their caller, for `GET /changes`.
+    The log has the route, the status and the code, but nothing that the caller sent. If the Lambda function has the
+    environment variable `CHANGES_TABLE`, calls that change something are recorded in that table with their caller,
+    for `GET /changes`.
     """
-    telemetry = Telemetry(measures or Measures())
-    logger = telemetry.logger
-    if table := os.environ.get(CHANGES_TABLE):
-        route = _recorded(route, table, lambda: logger.exception("the result of a change was not recorded"))
-        # This comes around the recorder, so that a repeat is not recorded again.
-        route = _guard_repeats(route, table, lambda: logger.exception("the answer to a change was not stored"))
+    table = os.environ.get(CHANGES_TABLE)
+    call = _make_recording_caller(table, logger) if table else operator.call
     explain_refusal = make_gate()
 
-    def answer(event: dict[str, Any]) -> dict[str, Any]:
+    def answer(route: Route, event: dict[str, Any]) -> dict[str, Any]:
         code = None
         try:
             if (reason := explain_refusal()) is not None:
                 raise ServiceBusy(reason, code="storage_unavailable", retry_after=10)
-            response = route(request_of(event))
+            response = call(route, request_of(event))
         except RequestRefused as error:
             code = error.code
             response = refusal(error.code, str(error), retry_after=error.retry_after)
@@ -83,49 +118,27 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
         logger.info("answered", extra={"route": event.get("routeKey"), "status": response.status, "code": code})
         return answer_of(response)
 
-    return telemetry.observed(answer)
+    return answer
 
 
-def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
-    """Wrap a route so that its calls go into the record of changes in `table`, if its declaration asks for that.
+def _make_recording_caller(table: str, logger: Logger) -> Callable[[Route, Request], Response]:
+    """Return a function that calls a route, and does in `table` what the route's declaration asks for.
 
-    `failed` is called if the result of a change cannot be recorded.
+    A call goes into the record of changes, and a request with an `Idempotency-Key` takes effect once.
     """
     from edgetrain.server.api.changes.recording import Recorder
+    from edgetrain.server.api.idempotency import Idempotency
     from edgetrain.server.api.routes import ROUTES
     from edgetrain.server.state.changes import ChangeStore
     from edgetrain.storage.rows import TableRows
 
-    store = ChangeStore(TableRows(client("dynamodb", PROMPT), table))
-    return partial(Recorder(store, ROUTES, time.time, failed).call, route)
-
-
-def _guard_repeats(route: Route, table: str, failed: Callable[[], None]) -> Route:
-    """Wrap a route so that a request with an `Idempotency-Key` takes effect once. Its answer is kept in `table`.
-
-    `failed` is called if an answer cannot be stored.
-    """
-    from edgetrain.server.api.idempotency import Idempotency
-    from edgetrain.server.api.routes import ROUTES
-    from edgetrain.storage.rows import TableRows
-
-    return partial(Idempotency(TableRows(client("dynamodb", PROMPT), table), ROUTES, time.time, failed).call, route)
-
-
-def serve_routes(**routes: Route) -> Handler:
-    """Wrap several routes that need the same IAM permissions in one handler, which chooses by the request's key.
-
-    Each keyword is a route's name in `ROUTES` of `edgetrain.server.api.routes`.
-    """
-    from edgetrain.server.api.routes import ROUTES  # here, so that other functions start without every route's types
-
-    by_key = {}
-    for name, route in routes.items():
-        # A route may be declared for people as `NAME`, for devices as `NAMEByDevice`, or both. The same function
-        # answers both.
-        for declared_name in ROUTES.keys() & {name, f"{name}ByDevice"}:
-            by_key[ROUTES[declared_name].key] = route
-    return serve_route(lambda request: by_key[request.route](request))
+    rows = TableRows(client("dynamodb", PROMPT), table)
+    recorder = Recorder(
+        ChangeStore(rows), ROUTES, time.time, lambda: logger.exception("the result of a change was not recorded")
+    )
+    repeats = Idempotency(rows, ROUTES, time.time, lambda: logger.exception("the answer to a change was not stored"))
+    # The guard against repeats comes around the recorder, so that a repeat is not recorded again.
+    return lambda route, request: repeats.call(partial(recorder.call, route), request)
 
 
 def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:

@@ -1,7 +1,7 @@
 """The stores and settings that the environment of a Lambda function names.
 
 A *store* is an object through which the server's code reaches a bucket, one kind of row in the state table, or an AWS
-service. A handler in `lambdas/api/` creates one `Stores`, and passes the parts that its route needs to the code in
+service. A handler in `lambdas/api/` creates one `Stores`, and passes the parts that its routes need to the code in
 `edgetrain.server`, which therefore need not know the resources' names. `stacks/routes/functions.py` sets the variables
 for these handlers. A few other functions, such as WatchFleet and RunSchedules, use the class in the same way.
 """
@@ -130,6 +130,12 @@ class Stores:
     def executions(self) -> StepFunctionsExecutions:
         """Return the executions of the state machine that `STATE_MACHINE_ARN` names."""
         machine = self.variable("STATE_MACHINE_ARN")
+        return StepFunctionsExecutions(self.client("stepfunctions"), machine)
+
+    @cached_property
+    def promotion_executions(self) -> StepFunctionsExecutions:
+        """Return the executions of the state machine that promotes versions."""
+        machine = self.variable("PROMOTION_ARN")
         return StepFunctionsExecutions(self.client("stepfunctions"), machine)
 
     @cached_property

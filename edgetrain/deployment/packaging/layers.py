@@ -48,7 +48,7 @@ IMAGE_FORMATS: Final = (
 )
 #: The folders in `aws_lambda_powertools/utilities` that no function imports.
 UNUSED_POWERTOOLS: Final = (
-    *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
+    *("auth_alpha", "batch", "circuit_breaker", "data_masking", "feature_flags"),
     *("idempotency", "kafka", "parser", "streaming"),
 )
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
@@ -65,7 +65,7 @@ DROPPED: Final = (
     # These two make bindings from C declarations. Ready-made bindings load only `_cffi_backend`, which stays.
     *("cffi/*", "pycparser/*"),
     *("pydantic/v1/*", "pydantic/mypy.py"),  # its first version, and its plugin for mypy
-    "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
+    "aws_lambda_powertools/event_handler/openapi/swagger_ui/*",
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
     *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.

@@ -72,7 +72,7 @@ class Diagnosis:
                 return fail(what, found, "use an administrator's credentials, and the deployment's region")
             return fail(what, found, "check the connection and `edgetrain status`, and try again")
         route = ROUTES[error.answer.route]
-        function = route.function.name or error.answer.route
+        function: str = route.needs.function
         if error.answer.reply.status >= 500:
             try:
                 # A device's request passes the authoriser first, so the error may be in that function's log.

@@ -27,6 +27,7 @@ from edgetrain.errors import RequestRefused, ServiceBusy
 from edgetrain.server.api.http import IDEMPOTENCY_KEY, Action, Request, Response
 from edgetrain.server.api.refusals import UNAVAILABLE, status_of
 from edgetrain.server.api.routes.base import ApiRoute
+from edgetrain.server.api.routes.functions import FUNCTIONS
 from edgetrain.storage.rows import TableRows
 
 if TYPE_CHECKING:
@@ -89,7 +90,7 @@ class Idempotency:
         sort = _digest("row", caller, key)
         cipher = _build_cipher(caller, key) if declared.answers_secret else None
         holder = secrets.token_hex(16)
-        row = self._claim(sort, _digest_request(request), holder, declared.function.seconds)
+        row = self._claim(sort, _digest_request(request), holder, FUNCTIONS[declared.needs.function].seconds)
         if row.answer is not None:
             return _replay(row.answer, cipher)
 

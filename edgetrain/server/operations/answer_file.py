@@ -1,4 +1,4 @@
-"""AnswerFile: read a file that was sent for predictions as `edgetrain predict` does, and store its answers.
+"""Read a file that was sent for predictions as `edgetrain predict` does, and store its answers.
 
 The API starts this function without waiting for it, so it has minutes in place of a request's seconds. It encodes the
 file, and the task's endpoint answers the examples in as many requests as it takes. The file is deleted from the bucket

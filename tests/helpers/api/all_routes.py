@@ -10,7 +10,7 @@ from typing import Any
 from jsonschema import Draft202012Validator
 
 from edgetrain.contracts import SiteAnswer, SiteJob, SiteOutcome, SiteRow, SiteTerms
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.declare_site import declare_site
 from edgetrain.server.api.devices.get_site_work import get_site_program, get_site_work
@@ -31,6 +31,7 @@ from tests.helpers.api.contributing import START, Cloud
 from tests.helpers.api.every_route import FOR_DEVICES, GOLDEN, OPERATIONS, SITE, event_of
 from tests.helpers.api.gateway import Api
 from tests.helpers.api.openapi import schema_of
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext, detector
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table

@@ -7,7 +7,7 @@ from typing import Any
 
 from edgetrain import limits
 from edgetrain.contracts import DeviceRow, SiteRow, VersionPromotion
-from edgetrain.deployment.handlers.route_entry import Route, serve_routes
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.server.api.changes.list_changes import list_changes
 from edgetrain.server.api.deadline import Deadline
 from edgetrain.server.api.fleet import change_fleet
@@ -49,6 +49,7 @@ from edgetrain.server.state.version_interfaces import find_live_change
 from edgetrain.server.validation.run import check_run
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.gateway import Answer, event_of
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext, FakeVersions
 from tests.helpers.fakes.contributions import MemoryTasks
 from tests.helpers.fakes.devices import API, Deployment
@@ -197,7 +198,7 @@ class Console:
         return {ROUTES[name].key: route for name, route in self.named().items()}
 
     def play(self, event: dict[str, Any]) -> Answer:
-        answer = serve_routes(**self.named())(event, FakeContext())
+        answer = serve_route(self.routes()[event["routeKey"]])(event, FakeContext())
         return Answer(answer["statusCode"], answer["headers"], answer.get("body", ""))
 
     def ask(self, method: str, path: str, body: object = None, claims: dict[str, str] = OPERATOR) -> Answer:

@@ -1,4 +1,4 @@
-"""The API without API Gateway: the handlers' own `serve_route` answers events, and services are fakes."""
+"""The API without API Gateway: the handlers' own code answers events, and services are fakes."""
 
 import base64
 import json
@@ -12,7 +12,7 @@ from urllib.parse import unquote
 
 from edgetrain import keys
 from edgetrain.common.telemetry import Measures
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.api.deadline import Deadline
 from edgetrain.server.api.images.detect_objects import detect_objects
@@ -40,6 +40,7 @@ from edgetrain.server.state.central.prediction_files import PredictionFile
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.version_access import is_open
 from edgetrain.storage.rows import TableRows
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext, FakeEndpoints, FakeImages, FakeVersions
 from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.federation import memory_federation
@@ -127,7 +128,7 @@ class Api:
     feedback: FakeFeedback = field(default_factory=FakeFeedback)
     federation: Federation = field(default_factory=memory_federation)
     measures: Measures = field(default_factory=Measures)
-    #: The files for which AnswerFile was invoked.
+    #: The files for which a job was started.
     started: list[PredictionFile] = field(default_factory=list)
     seconds: float = 30
     #: Seconds since 1970, for routes about runs.

@@ -198,7 +198,7 @@ def throttled_route(api: DeployedApi, route: str) -> Iterator[None]:
 
 @contextmanager
 def throttled_function(api: DeployedApi, name: str) -> Iterator[None]:
-    """Block invocations of a function such as `DetectObjects` during the block."""
+    """Block invocations of a function such as `Predictions` during the block."""
     functions = api.cloud.connection.client("lambda")
     name = api.cloud.function_name(name)
     functions.put_function_concurrency(FunctionName=name, ReservedConcurrentExecutions=0)

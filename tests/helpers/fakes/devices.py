@@ -23,7 +23,7 @@ from edgetrain.clients.device.http import Answer
 from edgetrain.common.p256 import new_key
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import DetectorSpec, GoldenTest, Manifest, TaskSpec
-from edgetrain.deployment.handlers.route_entry import Route, serve_authoriser, serve_route
+from edgetrain.deployment.handlers.route_entry import Route, serve_authoriser
 from edgetrain.errors import ApiUnavailable, SelfTestFailed
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers, compute_best_scores
@@ -43,6 +43,7 @@ from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import Rollouts
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.storage.rows import TableRows
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext, FakeVersions, detector
 from tests.helpers.fakes.feedback import FakeFeedback
 from tests.helpers.fakes.predictors import write_pumps

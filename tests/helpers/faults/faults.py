@@ -7,6 +7,8 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from edgetrain.contracts import STARTED_BY
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.routes.functions import FUNCTIONS
 
 #: Number of repetitions of a permanent fault.
 ALWAYS = 1_000_000
@@ -125,6 +127,8 @@ def state_of(function: str) -> str:
 
 
 def where_of(state: str, event: Mapping[str, Any]) -> Where:
+    if state in FUNCTIONS and is_asked_by_a_device(event):  # its route stands for a function of the API
+        state = next(name for name, route in ROUTES.items() if route.key == event["routeKey"]).removesuffix("ByDevice")
     items = {
         "TrainClient": lambda: event["batch"]["index"],
         "AggregateTile": lambda: event["tile"],

@@ -36,7 +36,7 @@ from edgetrain.contracts import (
     program_hash,
 )
 from edgetrain.contracts.sites.answers import Obstacle
-from edgetrain.deployment.handlers.route_entry import serve_authoriser, serve_route
+from edgetrain.deployment.handlers.route_entry import serve_authoriser
 from edgetrain.errors import ApiUnavailable
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.authorise_device import authorise_device
@@ -53,6 +53,7 @@ from edgetrain.server.state.fleet.enrolling import add_code
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.sites import SiteStore, waking
 from edgetrain.storage.rows import TableRows
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.contributions import MemoryTasks
 from tests.helpers.fakes.devices import API, FakeKms, MemoryTable

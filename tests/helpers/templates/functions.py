@@ -1,10 +1,9 @@
 """The deployed functions, with the sizes, layers and variables that they must have."""
 
 #: These functions add to the record of changes, and cannot read it.
-RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel", "PlanRun"}
-RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport", "DownloadModel"}
+RECORDING = {"Feedback", "Viewing", "Control", "RollOutModel", "Fleet", "Sites", "Public"}
 #: Those that keep their answers to requests with an `Idempotency-Key`.
-ACTING = {"LaunchRun", "StopRun", "StartPromotion", "RollOutModel", "PlanRun", "InviteToFleet", "ChangeFleet"}
+ACTING = {"Control", "RollOutModel", "Fleet"}
 
 
 #: State -> whether it runs training programs.
@@ -42,97 +41,40 @@ CENTRAL_FUNCTIONS = {
 STATE_TABLE = {"DATA_BUCKET": "${DataBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 MACHINE = {"STATE_MACHINE_ARN": "${TrainingFederatedTraining}"}
-WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
 FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
-#: Route -> whether it reads images, and its variables in addition to its name and log level.
+BUCKETS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}"}
+SHARED = {"SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}
+ENDPOINTS = {"ENDPOINTS": SERVED, **SHARED}
+FIRST_VERSIONS = {"FIRST_VERSIONS": '{"objects": 1, "detection": null}'}
+MACHINES = {**MACHINE, "PROMOTION_ARN": "${PromotionMachine}"}
+#: A function of the API -> its optional layers, its memory, and its variables in addition to its name and log level.
 ROUTES = {
-    "MakePredictions": (False, {"ENDPOINTS": SERVED, "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}),
-    "PredictionFiles": (False, {"RUNS_BUCKET": "${RunsBucket}", "ANSWER_FILE": "${AnswerFileFunction.Arn}"}),
-    "DetectObjects": (
-        True,
-        {
-            "ENDPOINTS": SERVED,
-            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
-            "PICTURES_BUCKET": "${DataBucket}",
-        },
-    ),
-    "SendFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
-    "ListFeedback": (False, STATE_TABLE),
-    "GetFeedback": (False, STATE_TABLE),
-    "ReviewFeedback": (False, STATE_TABLE),
-    "ListRuns": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
-    "GetRun": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
-    "LaunchRun": (False, {"RUNS_BUCKET": "${RunsBucket}", "MODELS_BUCKET": "${ModelsBucket}", **WATCHING}),
-    "StopRun": (False, WATCHING),
-    "GetLabels": (
-        False,
-        {
-            "MODELS_BUCKET": "${ModelsBucket}",
-            "RUNS_BUCKET": "${RunsBucket}",
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
-            "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
-        },
-    ),
-    "GetLatestModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "ListModelVersions": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "DownloadModel": (False, {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}"}),
-    "ListTasks": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "GetNextTask": (False, ROUNDS),
-    "AddHeartbeat": (False, ROUNDS),
-    "AddUpdate": (False, ROUNDS),
-    "EnrolDevice": (False, STATE_TABLE),
-    "GetDeviceModel": (False, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
-    "AddDeviceReport": (False, STATE_TABLE),
-    "AddDeviceFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
-    "GetSiteWork": (False, ROUNDS),
-    "AddSiteAnswer": (False, ROUNDS),
-    "DeclareSite": (False, STATE_TABLE),
-    "RemoveSite": (False, STATE_TABLE),
-    "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
-    "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
-    "GetRunDetails": (False, ROUNDS | STATE_TABLE),
-    "WriteRunReport": (False, {**ROUNDS, **STATE_TABLE, "STATE_MACHINE_ARN": "${TrainingFederatedTraining}"}),
-    "ListTrainings": (False, {"RUNS_BUCKET": "${RunsBucket}"}),
-    "PlanRun": (
-        False,
-        {**ROUNDS, **STATE_TABLE, "CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"},
-    ),
-    "ListModels": (
-        False,
-        {
-            **FLEET,
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
-            "API_ROLLOUTS": "yes",
-            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
-        },
-    ),
-    "StartPromotion": (
-        False,
-        {
-            "MODELS_BUCKET": "${ModelsBucket}",
-            "ENDPOINTS": SERVED,
-            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
-            "STATE_MACHINE_ARN": "${PromotionMachine}",
-        },
-    ),
-    "RollOutModel": (False, {**FLEET, "PUBLISHER_KEY": "${PublisherKey}", "API_ROLLOUTS": "yes"}),
-    "GetMonitoring": (
-        False,
+    "Predictions": ("Pictures", 1769, {**BUCKETS, **ENDPOINTS, **FIRST_VERSIONS, "PICTURES_BUCKET": "${DataBucket}"}),
+    "PredictionFiles": ("Runtime Signatures Site", 3008, BUCKETS | ENDPOINTS),
+    "Feedback": ("Pictures", 1769, FLEET | STATE_TABLE),
+    "Viewing": (
+        "",
+        1769,
         {
             **ROUNDS,
             **STATE_TABLE,
-            "STATE_MACHINE_ARN": "${TrainingFederatedTraining}",
-            "PROMOTION_ARN": "${PromotionMachine}",
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
+            **MACHINES,
+            **SHARED,
+            **FIRST_VERSIONS,
+            "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
             "API_ROLLOUTS": "yes",
-            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
         },
     ),
-    "ListFleet": (False, FLEET),
-    "ListChanges": (False, {"LEDGER_TABLE": "${LedgerTable}"}),
-    "ChangeFleet": (False, FLEET),
-    "InviteToFleet": (
-        False,
+    "Control": (
+        "Accounting Runtime",
+        1769,
+        {**ROUNDS, **STATE_TABLE, **MACHINES, **ENDPOINTS, "CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"},
+    ),
+    "RollOutModel": ("Signatures", 1769, {**FLEET, "PUBLISHER_KEY": "${PublisherKey}", "API_ROLLOUTS": "yes"}),
+    "Monitoring": ("", 1769, FLEET),
+    "Fleet": (
+        "Signatures",
+        512,
         {
             **ROUNDS,
             **STATE_TABLE,
@@ -141,10 +83,20 @@ ROUTES = {
             "API_URL": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",
         },
     ),
+    # Idle devices poll these two, so their memory decides what a fleet costs.
+    "Rounds": ("", 512, ROUNDS | MACHINE),
+    "Devices": ("Pictures", 512, FLEET | STATE_TABLE),
+    "Sites": ("", 512, ROUNDS | STATE_TABLE),
+    "Public": (
+        "Signatures",
+        512,
+        {**STATE_TABLE, "SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"},
+    ),
+    "AuthoriseDevice": ("Signatures", 512, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
 }
 #: The functions of the stack Edge that a rule calls each minute.
 TICKS = ("WatchFleet", "RunSchedules")
 #: Functions that are also called while nothing happens.
-UNTRACED = {"GetNextTask", "GetDeviceModel", "AddDeviceReport", "AuthoriseDevice", "WatchFleet", "RunSchedules"}
+UNTRACED = {"Rounds", "Devices", "AuthoriseDevice", "WatchFleet", "RunSchedules"}
 #: The function of the CDK's provider framework, which is not ours.
 PROVIDER = "SetupProviderframeworkonEvent"

@@ -101,7 +101,7 @@ def test_the_image_cannot_be_stored(api, detect):
 
 def test_the_function_is_throttled(api, detect):
     before = stored(api)
-    with throttled_function(api, "DetectObjects"):
+    with throttled_function(api, "Predictions"):
         reply = detect()
     assert (reply.status_code, reply.json()) == (503, {"message": "Service Unavailable"})
     assert stored(api) == before
@@ -126,7 +126,7 @@ def test_feedback_cannot_be_kept(api, authorization):
     assert [row.id for row in store.rows("objects")].count(kept.json()["id"]) == 1
 
 
-@pytest.mark.parametrize("function", ["GetDeviceModel", "AuthoriseDevice"])
+@pytest.mark.parametrize("function", ["Devices", "AuthoriseDevice"])
 def test_a_device_comes_again_later(api, tmp_path, function):
     device = enrolled_device(api.cloud, f"waits-for-{function}", tmp_path)
     with throttled_function(api, function), pytest.raises(ApiUnavailable):

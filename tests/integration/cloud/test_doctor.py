@@ -26,7 +26,8 @@ from edgetrain.sdk.doctor.checks import list_reading_routes
 from edgetrain.sdk.models.pretrained import import_pretrained
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import connect_sign_in
-from edgetrain.server.api.routes import ROUTES, routes_by_function
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.routes.functions import FUNCTIONS
 from edgetrain.storage.rows import TableRows
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.devices import enrolled_device
@@ -166,33 +167,41 @@ def test_crashes_and_throttling_are_named(used, monkeypatch):
     monkeypatch.setattr(examination, "PATIENCE_SECONDS", 0)
     monkeypatch.setattr("edgetrain.sdk.doctor.diagnosis.LOG_SECONDS", 2)
     broken = {
-        "ListTasks": "import lost\n",
+        "Rounds": "import lost\n",
         "AggregateTile": "import averages\n",
         "WatchFleet": "import watches\n",
         "AuthoriseDevice": f"raise OSError('no bucket-{used.connection.account}')\n",
     }
-    with leaving_nothing(used), prepended(used, broken), throttled_function(DeployedApi(used), "ListRuns"):
+    with leaving_nothing(used), prepended(used, broken), throttled_function(DeployedApi(used), "Control"):
         with pytest.raises(TransientError):
             invoke_tick(used.connection, "WatchFleet")
         failed = {finding.what: finding for finding in deployment(used).doctor().findings if finding.level == "fail"}
-    assert failed.keys() == {"GET /tasks", "GET /runs", "device, polls", "round", "tick WatchFleet"}
+    assert failed.keys() == {
+        "GET /tasks",
+        "GET /trainings",
+        "GET /plans/options",
+        "POST /plans",
+        "device, polls",
+        "round",
+        "tick WatchFleet",
+    }
     assert "No module named 'averages'" in failed["round"].found
     assert "No module named 'watches'" in failed["tick WatchFleet"].found
     assert "No module named 'lost'" in failed["GET /tasks"].found
     assert "AuthoriseDevice: OSError: no bucket-<account>" in failed["device, polls"].found
-    assert "throttled" in failed["GET /runs"].do, failed["GET /runs"]
+    assert "throttled" in failed["POST /plans"].do, failed["POST /plans"]
 
 
 def test_it_fails_with_the_functions_own_error_if_every_client_signs_as_for_s3(used):
-    with leaving_nothing(used), prepended(used, dict.fromkeys(routes_by_function(), S3_SIGNER)):
+    with leaving_nothing(used), prepended(used, dict.fromkeys(FUNCTIONS, S3_SIGNER)):
         command = start_command(used)
         printed, _ = command.communicate()
     assert command.returncode == 1, printed
     lines = printed.splitlines()
     for what, function in {
-        "GET /runs": "ListRuns",
-        "GET /devices": "ListFleet",
-        "device, enrolment": "InviteToFleet",
+        "GET /runs": "Viewing",
+        "GET /devices": "Monitoring",
+        "device, enrolment": "Fleet",
     }.items():
         (at,) = [at for at, line in enumerate(lines) if line.startswith(f"fail  {what}: 503")]
         assert f"{function}: ClientError: An error occurred (InvalidSignatureException)" in lines[at]

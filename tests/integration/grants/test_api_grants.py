@@ -58,7 +58,7 @@ FILE_SECONDS: Final = 90
 TASK: Final = "objects"
 BOX: Final = (3, 0.125, 0.25, 0.5, 0.75)
 #: A failing authorizer is detected by the route that calls it; this is the first one for a device.
-TOLD_BY: Final = {"AuthoriseDevice": "GetDeviceModel"}
+TOLD_BY: Final = {"AuthoriseDevice": "Devices"}
 
 
 class Refused(Exception):
@@ -88,7 +88,7 @@ class Callers:
             self._ask_as_people(number)
             self._ask_about_models()
             with stored_training(self.api.cloud.federation.runs, has_outcome=False):
-                self._ask("ListTrainings", "GET", "/trainings", headers=self.operator)
+                self._ask("Control", "GET", "/trainings", headers=self.operator)
                 self._ask_for_state()
             self._ask_in_a_round(self._ask_as_device(number), number)
             self._ask_as_site(number)
@@ -122,23 +122,23 @@ class Callers:
 
     def _ask_as_people(self, number: int) -> None:
         headers = {**self.api.authorization, "Content-Type": "image/jpeg"}
-        seen = self._ask("DetectObjects", "POST", "/detections", data=make_image(number), headers=headers)
+        seen = self._ask("Predictions", "POST", "/detections", data=make_image(number), headers=headers)
         correction = {"picture": seen.headers.get("X-Picture-Id"), "task": TASK, "version": "1", "objects": [BOX]}
-        kept = self._ask("SendFeedback", "POST", "/feedback", json=correction, headers=self.contributor).json()
+        kept = self._ask("Feedback", "POST", "/feedback", json=correction, headers=self.contributor).json()
         path = f"/feedback/{TASK}/{kept['id']}"
-        self._ask("ListFeedback", "GET", f"/feedback/{TASK}", headers=self.reviewer)
-        shown = self._ask("GetFeedback", "GET", path, headers=self.reviewer).json()
-        self._fetch("GetFeedback", shown["url"])
-        self._ask("ReviewFeedback", "POST", f"{path}/review", json={"decision": "reject"}, headers=self.reviewer)
-        self._ask("GetLabels", "GET", f"/labels/{TASK}")
+        self._ask("Feedback", "GET", f"/feedback/{TASK}", headers=self.reviewer)
+        shown = self._ask("Feedback", "GET", path, headers=self.reviewer).json()
+        self._fetch("Feedback", shown["url"])
+        self._ask("Feedback", "POST", f"{path}/review", json={"decision": "reject"}, headers=self.reviewer)
+        self._ask("Viewing", "GET", f"/labels/{TASK}")
         as_admin = {**self.reviewer, "Content-Type": "image/jpeg"}
-        self._ask("MakePredictions", "POST", f"/predictions?task={TASK}", data=make_image(number), headers=as_admin)
-        self._ask("GetLabels", "GET", f"/predictions/{TASK}", headers=self.reviewer)
+        self._ask("Predictions", "POST", f"/predictions?task={TASK}", data=make_image(number), headers=as_admin)
+        self._ask("Predictions", "GET", f"/predictions/{TASK}", headers=self.reviewer)
         self._ask_about_a_file(number)
-        self._ask("GetLatestModel", "GET", f"/models/{TASK}/latest")
-        self._ask("ListModelVersions", "GET", f"/models/{TASK}/versions")
-        for file in self._ask("DownloadModel", "GET", f"/models/{TASK}/1/download").json()["files"]:
-            self._fetch("DownloadModel", file["url"])
+        self._ask("Viewing", "GET", f"/models/{TASK}/latest")
+        self._ask("Viewing", "GET", f"/models/{TASK}/versions")
+        for file in self._ask("Viewing", "GET", f"/models/{TASK}/1/download").json()["files"]:
+            self._fetch("Viewing", file["url"])
 
     def _ask_about_a_file(self, number: int) -> None:
         image = make_image(number)
@@ -151,7 +151,7 @@ class Callers:
         while (status := self.api.request("GET", path, **how).status_code) == 202 and time.monotonic() < deadline:
             time.sleep(0.2)
         if status != 200:
-            raise Refused("AnswerFile")
+            raise Refused("PredictionFiles")
         self._ask("PredictionFiles", "POST", f"{path}/delete", **how)
 
     def _ask_about_models(self) -> None:
@@ -166,16 +166,16 @@ class Callers:
         outdated = {"json": {"sequence": 999_999}, "headers": self.operator}
         if self.api.request("POST", f"/models/{TASK}/rollback", **outdated).status_code != 409:
             raise Refused("RollOutModel")
-        self._ask("ListModels", "GET", "/models", headers=self.operator)
+        self._ask("Viewing", "GET", "/models", headers=self.operator)
         states = cloud.connection.client("stepfunctions")
         path = f"/models/{TASK}/promotions"
         with throttled_function(self.api, "ServeVersion"):
-            name = self._ask("StartPromotion", "POST", path, json={"version": 1}, headers=self.operator).json()["id"]
+            name = self._ask("Control", "POST", path, json={"version": 1}, headers=self.operator).json()["id"]
             self._ask_for_state()
             machines = (one["stateMachineArn"] for one in states.list_state_machines()["stateMachines"])
             executions = StepFunctionsExecutions(states, next(arn for arn in machines if "Promotion" in arn))
             executions.stop(executions.named(name).arn, "the test is over")
-        self._ask("StartPromotion", "GET", f"{path}/{name}", headers=self.operator)
+        self._ask("Control", "GET", f"{path}/{name}", headers=self.operator)
 
     def _add_member(self, task: str = TASK) -> None:
         """Give a task a check-in, whose device a roll-out or a plan has to look up."""
@@ -194,33 +194,33 @@ class Callers:
             raise Refused("WatchFleet") from error
         assert [one for one in data.versions(image) if one.size] == []
         with store_schedule(self.api.cloud.federation.devices.schedules, "granted"):
-            self._ask("GetMonitoring", "GET", "/monitoring", headers=self.operator)
-        chart = self._ask("GetMonitoring", "GET", f"/models/{TASK}/1/monitoring", headers=self.operator).json()
+            self._ask("Monitoring", "GET", "/monitoring", headers=self.operator)
+        chart = self._ask("Monitoring", "GET", f"/models/{TASK}/1/monitoring", headers=self.operator).json()
         assert [one["drift"]["state"] for one in chart["drift"] if one["place"] == "devices"][-1] == "steady"
 
     def _ask_about_the_fleet(self, number: int) -> None:
         name = f"granted-{number}"
         how = {"headers": self.operator}
-        (device,) = self._ask("ListFleet", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
+        (device,) = self._ask("Monitoring", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
         assert (device["name"], device["software"], len(device["training"])) == (name, __version__, 1)
         if self.api.request("POST", "/devices", json={"name": name}, **how).status_code != 409:
-            raise Refused("InviteToFleet")
-        self._ask("InviteToFleet", "POST", "/sites", json={"name": name, "tasks": [DIGITS], "account": None}, **how)
-        self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/resume", **how)
+            raise Refused("Fleet")
+        self._ask("Fleet", "POST", "/sites", json={"name": name, "tasks": [DIGITS], "account": None}, **how)
+        self._ask("Fleet", "POST", f"/devices/{device['device']}/resume", **how)
         for renamed in (f"{name}-renamed", name):
-            self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/rename", json={"name": renamed}, **how)
-        code = self._ask("InviteToFleet", "POST", "/devices", json={"name": f"{name}-fleet", "count": 1}, **how).json()
-        with refusal_of("EnrolDevice"):
+            self._ask("Fleet", "POST", f"/devices/{device['device']}/rename", json={"name": renamed}, **how)
+        code = self._ask("Fleet", "POST", "/devices", json={"name": f"{name}-fleet", "count": 1}, **how).json()
+        with refusal_of("Public"):
             enrol_key(UrllibHttp(), code["api"], code["code"], new_key())
         for change in ("suspend", "revoke"):
             path = f"/fleets/{name}-fleet/{change}"
             confirmation = {"confirm": f"{name}-fleet"}
-            changed = self._ask("ChangeFleet", "POST", path, json=confirmation if change == "revoke" else None, **how)
+            changed = self._ask("Fleet", "POST", path, json=confirmation if change == "revoke" else None, **how)
             assert changed.json()["devices"] == 1
         for query in (f"fleet={name}-fleet", f"task={TASK}", f"id={device['device']}"):
-            self._ask("ListFleet", "GET", f"/devices?{query}", **how)
-        self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/revoke", json={"confirm": name}, **how)
-        (change,) = self._ask("ListChanges", "GET", "/changes?limit=1", **how).json()["changes"]
+            self._ask("Monitoring", "GET", f"/devices?{query}", **how)
+        self._ask("Fleet", "POST", f"/devices/{device['device']}/revoke", json={"confirm": name}, **how)
+        (change,) = self._ask("Monitoring", "GET", "/changes?limit=1", **how).json()["changes"]
         assert (change["action"], change["details"]["name"], change["result"]) == ("RevokeDevice", name, "done")
 
     def _ask_about_schedules(self) -> None:
@@ -229,10 +229,10 @@ class Callers:
         weekly = {"every": "7d", "monthly_dollars": 1, "input": {"cohort": {"lambda": 1, "device": 2}}}
         stages = {"stages": {"percents": [100], "wait_seconds": 60}}
         try:
-            self._ask("PlanRun", "POST", path, json=weekly, headers=self.operator)
+            self._ask("Control", "POST", path, json=weekly, headers=self.operator)
             self._ask("RollOutModel", "POST", f"{path}/stages", json=stages, headers=self.operator)
             for change in ("pause", "resume"):
-                self._ask("PlanRun", "POST", f"{path}/{change}", json={}, headers=self.operator)
+                self._ask("Control", "POST", f"{path}/{change}", json={}, headers=self.operator)
         finally:
             for schedule in store.schedules(DIGITS):
                 store.delete(schedule)
@@ -240,17 +240,17 @@ class Callers:
     def _ask_as_device(self, number: int) -> DeviceApi:
         standing = connect_publisher(self.api.cloud.connection)[1].rollout(TASK)
         assert standing is not None
-        with refusal_of("EnrolDevice"):
+        with refusal_of("Public"):
             device = enrolled_device(self.api.cloud, f"granted-{number}", self.folder / str(number))
-        with refusal_of("GetDeviceModel"):
+        with refusal_of("Devices"):
             model = device.model(TASK, "", limits.DEVICE_POLL_SECONDS).model
             assert model is not None
             for url in model.files.values():
-                self._fetch("GetDeviceModel", url)
+                self._fetch("Devices", url)
         failure = VersionFailure(version=1, sequence=standing.ordered.sequence, reason="by a test")
         for result in (None, failure):
             counts = dict.fromkeys(("pictures", "errors", "queued", "dropped"), 0)
-            with refusal_of("AddDeviceReport"):
+            with refusal_of("Devices"):
                 device.report(
                     DeviceReport(
                         task=TASK,
@@ -263,7 +263,7 @@ class Callers:
                 )
         sighting = Sighting(id="one", task=TASK, version=1, objects=(BOX,), seen_at="2026-01-01T00:00:00+00:00")
         for _ in range(2):  # a device repeats the request if the response was lost
-            with refusal_of("AddDeviceFeedback"):
+            with refusal_of("Devices"):
                 device.feedback(sighting, make_image(-number - 1))
         return device
 
@@ -274,39 +274,39 @@ class Callers:
         """
         run_id = f"granted-{number}"
         given = {"task": DIGITS, "run_id": run_id, "rounds": 1, "cohort": {"lambda": 1, "device": 2}}
-        planned = self._ask("PlanRun", "POST", "/plans", json=given, headers=self.operator).json()
+        planned = self._ask("Control", "POST", "/plans", json=given, headers=self.operator).json()
         assert planned["refusal"] is None
         if planned["estimate"]["concurrency_quota"] is None:
-            raise Refused("PlanRun")
+            raise Refused("Control")
         self._add_member(DIGITS)
-        self._ask("PlanRun", "GET", "/plans/options", headers=self.operator)
-        self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
+        self._ask("Control", "GET", "/plans/options", headers=self.operator)
+        self._ask("Control", "POST", "/runs", json=given, headers=self.reviewer)
         # For an administrator, the function looks up whether the live version is closed. This task has none.
         from_live = {"task": DIGITS, "run_id": f"from-live-{number}", "base_version": "live"}
-        self._ask("LaunchRun", "POST", "/runs", json=from_live, headers=self.administrator)
-        self._ask("ListTasks", "GET", "/tasks", headers=self.contributor)
+        self._ask("Control", "POST", "/runs", json=from_live, headers=self.administrator)
+        self._ask("Rounds", "GET", "/tasks", headers=self.contributor)
         browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10&features=task_format_2"
-        self._ask("GetNextTask", "GET", browser, headers=self.contributor)
-        with refusal_of("GetNextTask"):
+        self._ask("Rounds", "GET", browser, headers=self.contributor)
+        with refusal_of("Rounds"):
             ticket = next_ticket(device, DIGITS)
             spec = read_files(device, ticket)
-        self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
-        self._ask("ListRuns", "GET", "/runs?view=overview", headers=self.reviewer)
-        live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
+        self._ask("Control", "POST", "/runs", json=given, headers=self.reviewer)
+        self._ask("Viewing", "GET", "/runs?view=overview", headers=self.reviewer)
+        live = self._ask("Viewing", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
         assert live["waiting"]["places"] == 2
         self._ask_for_state()
         # The function has to read the ticket to know that it is the device's.
         outcome = f"/rounds/{ticket.round_id}/outcome?ticket={ticket.ticket}"
         if self.api.request("GET", outcome, headers=self.contributor).status_code != 403:
-            raise Refused("GetRun")
-        self._ask("GetRunDetails", "GET", f"/runs/{run_id}/details", headers=self.operator)
-        report = self._ask("WriteRunReport", "POST", f"/runs/{run_id}/report", headers=self.operator).json()
-        self._fetch("WriteRunReport", report["url"])
-        with refusal_of("AddHeartbeat"):
+            raise Refused("Rounds")
+        self._ask("Viewing", "GET", f"/runs/{run_id}/details", headers=self.operator)
+        report = self._ask("Control", "POST", f"/runs/{run_id}/report", headers=self.operator).json()
+        self._fetch("Control", report["url"])
+        with refusal_of("Rounds"):
             device.heartbeat(ticket)
-        with refusal_of("AddUpdate"):
+        with refusal_of("Rounds"):
             bring_update(device, ticket, spec)
-        self._ask("StopRun", "POST", f"/runs/{run_id}/stop", headers=self.reviewer)
+        self._ask("Control", "POST", f"/runs/{run_id}/stop", headers=self.reviewer)
 
     def _ask_as_site(self, number: int) -> None:
         """A site on a server joins, uploads an update by its URL as if it were large, and leaves.
@@ -318,21 +318,21 @@ class Callers:
         http = UrllibHttp()
         operator = Deployment(lambda: self.api.cloud.connection, SILENT)
         invitation = operator.sites.invite(name, task=DIGITS, server=True)
-        with refusal_of("EnrolDevice"):
+        with refusal_of("Public"):
             site = DeviceApi(enrol_key(http, invitation.api, invitation.code, key), key, http)
-        with refusal_of("DeclareSite"):
+        with refusal_of("Sites"):
             site.site_declare(SiteDeclaration(tasks={}))
             code = operator.sites.invite(silent_name := f"{name}-silent", task=DIGITS, server=True).code
             silent = DeviceApi(enrol_key(http, invitation.api, code, other_key := new_key()), other_key, http)
         operator.sites.suspend(name)
-        state = self._ask("ListFleet", "GET", f"/sites?prefix={name}", headers=self.operator).json()["sites"][0][
+        state = self._ask("Monitoring", "GET", f"/sites?prefix={name}", headers=self.operator).json()["sites"][0][
             "state"
         ]
         assert state == "suspended"
         operator.sites.restore(name)
         run = operator.federate(DIGITS, run_id=name, rounds=1, sites=[name, silent_name])
         try:
-            with refusal_of("GetSiteWork"):
+            with refusal_of("Sites"):
                 invited = invitation.tasks[DIGITS]
                 assert site.describe_program(DIGITS, invited.program) == invited.spec
                 assert site.describe_program("unbuilt", invited.program) is None
@@ -346,13 +346,13 @@ class Callers:
                 run_id=name, ticket=work.ticket, result=SiteResult(), offer=offer_of(work.training, update)
             )
             operator.sites.suspend(silent_name)
-            with refusal_of("AddSiteAnswer"), patch.object(limits, "INLINE_UPDATE_BYTES", 0):
+            with refusal_of("Sites"), patch.object(limits, "INLINE_UPDATE_BYTES", 0):
                 site.site_answer(answer, update)
         finally:
             self.api.cloud.federation.executions.stop(run.execution_arn, "the test is over")
         # Both end the wait once more, because the silent site has not answered its work.
-        self._ask("ChangeFleet", "POST", f"/sites/{silent_name}/suspend", headers=self.operator)
-        with refusal_of("RemoveSite"):
+        self._ask("Fleet", "POST", f"/sites/{silent_name}/suspend", headers=self.operator)
+        with refusal_of("Sites"):
             silent.site_leave()
             site.site_leave()
 
@@ -366,8 +366,8 @@ class Callers:
 
     def _ask_for_state(self) -> None:
         """The route turns a refusal into a gap."""
-        if self._ask("GetMonitoring", "GET", "/state", headers=self.reviewer).json()["gaps"]:
-            raise Refused("GetMonitoring")
+        if self._ask("Viewing", "GET", "/state", headers=self.reviewer).json()["gaps"]:
+            raise Refused("Viewing")
 
     def _fetch(self, function: str, url: str) -> None:
         if not requests.get(url, timeout=60).ok:
@@ -436,7 +436,7 @@ def of_the_api(statement: Statement) -> bool:
     # and in sites/test_large_model.py.
     is_used &= keys.UPLOADS_PREFIX not in statement.text or "updates/" in statement.text
     is_used &= not (
-        statement.actions == ("dynamodb:Query",) and "GetNextTask" in statement.role and "TICKETS" in statement.text
+        statement.actions == ("dynamodb:Query",) and "Rounds" in statement.role and "TICKETS" in statement.text
     )
     # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
     is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
@@ -445,28 +445,26 @@ def of_the_api(statement: Statement) -> bool:
     # Only a large fleet has a stored summary (tests/unit/server/state/test_fleet_load.py).
     is_used &= row_keys.DYNAMO_FLEET_SUMMARIES not in statement.text
     # Only a schedule with ended attempts has any to show (tests/unit/server/operations/test_schedule_history.py).
-    is_used &= not (function_of(statement) == "PlanRun" and row_keys.dynamo_attempts("*") in statement.text)
+    is_used &= not (function_of(statement) == "Control" and row_keys.dynamo_attempts("*") in statement.text)
     # Only a rollback that pauses a schedule asks for attention (tests/e2e/test_task_life.py).
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_ATTENTION in statement.text)
     # Only a device with counted updates has runs to name (tests/e2e/test_task_life.py).
-    is_used &= not (function_of(statement) == "ListFleet" and row_keys.DYNAMO_RUN_INDEX in statement.text)
+    is_used &= not (function_of(statement) == "Monitoring" and row_keys.DYNAMO_RUN_INDEX in statement.text)
     # Only stages on devices that have reported look for shared counts.
     is_used &= not (function_of(statement) == "RollOutModel" and row_keys.DYNAMO_SOURCES in statement.text)
     # Only two finished evaluations give a comparison to store (tests/e2e/test_fleet_loop.py).
-    is_used &= not ("PlanRun" in statement.role and statement.actions == ("s3:PutObject",))
-    # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
-    is_used &= not (function_of(statement) in ("DownloadModel", "GetLabels") and "run.json" in statement.text)
+    is_used &= not ("Control" in statement.role and statement.actions == ("s3:PutObject",))
+    # Only the description of a federated version reads its run (tests/integration/serving/test_main_path.py).
+    is_used &= not (function_of(statement) == "Predictions" and "run.json" in statement.text)
     # Only a file that its sender deletes during the work has a missing object (tests/e2e/test_predict_files.py).
     is_used &= not (
-        function_of(statement) == "AnswerFile"
+        function_of(statement) == "PredictionFiles"
         and keys.PREDICTIONS_PREFIX in statement.text
         and statement.actions == ("s3:ListBucket",)
     )
     # A device's image is read only if a request has stored it, and has failed before storing its row.
     is_used &= not (
-        "AddDeviceFeedback" in statement.role
-        and "feedback/" in statement.text
-        and statement.actions == ("s3:GetObject",)
+        "Devices" in statement.role and "feedback/" in statement.text and statement.actions == ("s3:GetObject",)
     )
     return statement.role.startswith("EdgetrainEdge") and of_a_route and is_used
 

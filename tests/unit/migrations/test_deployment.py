@@ -19,7 +19,6 @@ from edgetrain.deployment.handlers import migration_gate, state_entry
 from edgetrain.deployment.handlers.attempts import Attempts
 from edgetrain.deployment.handlers.migration_entry import MigrationResource
 from edgetrain.deployment.handlers.migration_gate import explain_refusal
-from edgetrain.deployment.handlers.route_entry import serve_route
 from edgetrain.deployment.handlers.tick_entry import serve_tick
 from edgetrain.errors import CodeRefused, TransientError
 from edgetrain.federated.fleet.selection import PLACES
@@ -32,6 +31,7 @@ from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.run_index import read_places
 from edgetrain.storage.base import read_record
 from edgetrain.storage.rows import TableRows, row_key
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.migration import make_stores, migrate

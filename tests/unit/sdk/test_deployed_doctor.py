@@ -144,11 +144,11 @@ def test_late_log_lines_are_awaited_and_a_closed_log_is_named(monkeypatch):
     account = SimpleNamespace(is_local=False, client=lambda _: logs)
     failure = CallFailed(Answer("ListRuns", refusal(503), 0, time.monotonic(), 1), "503")
     monkeypatch.setattr(diagnosis, "poll_interval", lambda _: 0)
-    monkeypatch.setattr(diagnosis, "log_groups", lambda _: {"ListRuns": "group"})
+    monkeypatch.setattr(diagnosis, "log_groups", lambda _: {"Viewing": "group"})
     finding = diagnosis.Diagnosis(account).explain("runs", failure)
-    assert (finding.found, "its role" in finding.do) == ("503; ListRuns: E: AccessDenied", True)
+    assert (finding.found, "its role" in finding.do) == ("503; Viewing: E: AccessDenied", True)
     monkeypatch.setattr(diagnosis, "log_groups", deny)
-    assert "503; the log of ListRuns cannot be read" in diagnosis.Diagnosis(account).explain("runs", failure).found
+    assert "503; the log of Viewing cannot be read" in diagnosis.Diagnosis(account).explain("runs", failure).found
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """Declare the route with which operators read the record of changes.
 
 That record is the deployment's audit log: who has changed what, and with what result. It is a partition of the state
-table. The declaration gives the route its OpenAPI description, and its Lambda function its grants and rate limit.
+table. The declaration gives the route its OpenAPI description, its grants and its rate limit.
 """
 
 from typing import Final
@@ -12,7 +12,7 @@ from edgetrain.common.grants import Access, Rows
 from edgetrain.contracts.changes import ChangesDocument
 from edgetrain.server.api import queries
 from edgetrain.server.api.fleet.routes import FOR_OPERATORS, OPERATORS
-from edgetrain.server.api.routes.base import STATE_TABLE, STORED, ApiRoute, Function, Reply
+from edgetrain.server.api.routes.base import STATE_TABLE, STORED, ApiRoute, Needs, Reply
 
 ROUTES: Final[dict[str, ApiRoute]] = {
     # The positional fields are the method and path, the OpenAPI tag, the summary, the replies, the codes of its errors
@@ -26,9 +26,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         FOR_OPERATORS,
         OPERATORS,
         query=queries.ChangesQuery,
-        # The only function that reads the record. It cannot write it. It looks up the numbers of runs and the
-        # names of devices for the sentences.
-        function=Function(
+        # The only function that reads the record. It writes nothing, so it cannot replace an entry. It looks up
+        # the numbers of runs and the names of devices for the sentences.
+        needs=Needs(
+            function="Monitoring",
             access=Access(
                 state_table=(
                     Rows(actions=("Query",), partitions=(row_keys.DYNAMO_CHANGES,)),

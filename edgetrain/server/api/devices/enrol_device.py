@@ -4,7 +4,7 @@ The route needs no token: the secret code is the proof. The device sends its pub
 later requests are checked. A site enrols like a device and gets a second row. If it runs in an AWS account, it also
 names the function through which it is *woken* when it has work.
 
-`lambdas/api/enrol_device/` calls `enrol_device`. A code for a site is called an *invitation*, and its row has `site`. A
+`lambdas/api/public/` calls `enrol_device`. A code for a site is called an *invitation*, and its row has `site`. A
 *fleet's* code has a `count`, and enrols that many devices. `server/state/fleet/codes.py` stores the codes.
 """
 

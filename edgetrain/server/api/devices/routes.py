@@ -3,7 +3,7 @@
 This is only the table of declarations; `ApiRoute` explains their fields. The arguments without a name are the method
 and path, the group and the title in the OpenAPI document, the replies, the error codes, and a longer description.
 
-A route's `Function` describes its Lambda function, with its environment `variables` and its `access` to buckets and to
+A route's `Needs` names its Lambda function, with the environment `variables` and the `access` to buckets and to
 partitions of the state table. Several rights are shared: `SPENDS` records a device's token as used, so that a change
 cannot be replayed; `PACES` counts the clients that poll; and `CHOOSES_CODES` covers the rows about enrolment codes.
 
@@ -29,7 +29,6 @@ from edgetrain.server.api.routes.base import (
     CHOOSES_CODES,
     CLIENTS_WORK,
     DATA,
-    DETECT_MB,
     FEEDBACK,
     MODELS,
     OF_TASK,
@@ -41,7 +40,7 @@ from edgetrain.server.api.routes.base import (
     STORED,
     UPDATE,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
     receives_updates,
@@ -67,8 +66,8 @@ DEVICE_FEATURES: Final = {
 LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
 
 
-GET_SITE_WORK: Final = Function(
-    name="GetSiteWork",
+GET_SITE_WORK: Final = Needs(
+    function="Sites",
     variables=(MODELS, RUNS, STATE_TABLE),
     access=Access(
         models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES)),
@@ -92,7 +91,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=contracts.EnrolmentRequest,
         headers={"X-Enrolling": "`site` if a refusal is to have the advice for a site's owner"},
         records=Records(body=("wake",), reply=("name", "device")),
-        function=Function(
+        needs=Needs(
+            function="Public",
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(
@@ -140,9 +140,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             "X-May-Sleep": "`yes` if the API may extend that interval while nothing is happening",
             **DEVICE_FEATURES,
         },
-        function=Function(
+        needs=Needs(
+            function="Devices",
             variables=(MODELS, DATA, STATE_TABLE, "IDLE_POLL_SECONDS"),
-            is_traced=False,
+            is_polled=True,
             access=Access(
                 models=Objects(reads=(patterns.MODELS,)),
                 state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)), *PACES),
@@ -162,8 +163,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         headers=DEVICE_FEATURES,
         body=contracts.DeviceReport,
         records=CLIENTS_WORK,
-        function=Function(
-            is_traced=False,
+        needs=Needs(
+            function="Devices",
+            is_polled=True,
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(
@@ -198,7 +200,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         for_devices=True,
         body=messages.DeviceFeedbackRequest,
         records=CLIENTS_WORK,
-        function=Function(
+        needs=Needs(
+            function="Devices",
             variables=(MODELS, DATA, STATE_TABLE),
             access=Access(
                 data=Objects(reads=(patterns.FEEDBACK,), writes=(patterns.FEEDBACK,)),
@@ -207,7 +210,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             ),
             rate=limits.DEVICE_RATE,
             burst=limits.DEVICE_BURST,
-            memory_mb=DETECT_MB,
             extras=("pictures",),
         ),
     ),
@@ -224,7 +226,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         for_devices=True,
         query=queries.SiteWorkQuery,
         headers=FEATURES,
-        function=GET_SITE_WORK,
+        needs=GET_SITE_WORK,
     ),
     "GetSiteProgram": ApiRoute(
         "GET /device/site/program",
@@ -235,7 +237,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=(),
         for_devices=True,
         query=queries.SiteProgramQuery,
-        function=GET_SITE_WORK,
+        needs=GET_SITE_WORK,
     ),
     "AddSiteAnswer": ApiRoute(
         "POST /device/site/answers",
@@ -249,7 +251,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=contracts.SiteAnswer,
         headers=PART_BYTES,
         records=CLIENTS_WORK,
-        function=Function(
+        needs=Needs(
+            function="Sites",
             seconds=limits.LAMBDA_TIMEOUT_SECONDS,
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(
@@ -280,7 +283,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         for_devices=True,
         body=contracts.SiteDeclaration,
         records=CLIENTS_WORK,
-        function=Function(
+        needs=Needs(
+            function="Sites",
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_SITES,)), SPENDS)
@@ -295,7 +299,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("not_a_site", *CHANGING, *STORED),
         scopes=(),
         for_devices=True,
-        function=Function(
+        needs=Needs(
+            function="Sites",
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(
@@ -334,7 +339,7 @@ ROUTES.update(
         for_devices=True,
         body=contracts.EvaluationAnswer,
         records=CLIENTS_WORK,
-        function=rounds.ROUTES["AddUpdate"].function,
+        needs=rounds.ROUTES["AddUpdate"].needs,
     ),
 )
 # Sites have keys like devices, but may call only the paths below `OF_SITES`. Devices' other routes refuse a site.

@@ -6,7 +6,7 @@ code. It may be too large for one request, so each request changes one page, and
 Each route raises `RequestRefused` if the caller is not an operator, or if the device or site is missing or no longer as
 in the body's `seen`.
 
-`lambdas/api/change_fleet/` calls these routes. The argument `fleet` is not such a group of devices: it is the `Fleet`
+`lambdas/api/fleet/` calls these routes. The argument `fleet` is not such a group of devices: it is the `Fleet`
 of `members.py`, which has the stores of all devices and sites, and the clock. Its `device_entries` and `site_entries`
 turn rows into the API's descriptions, and `fresh` makes a response that must not be cached. `tickets` has the rows of
 the devices that train. `waiting` can continue a run that waits for a site.

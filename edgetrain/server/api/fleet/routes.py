@@ -1,7 +1,6 @@
 """Routes with which operators manage devices and sites.
 
-This is only the table of declarations; `ApiRoute` and `Function` explain their fields. Three functions serve all these
-routes, so that listing, inviting and changing each have only the grants that they need.
+This is only the table of declarations; `ApiRoute` and `Needs` explain their fields.
 
 A device *enrols* with a secret *code*, and a *fleet* is the devices that share one code. A site joins with an
 *invitation*. `records` names the fields of a call that the record of changes keeps. In a grant, `Rows` allows
@@ -27,7 +26,7 @@ from edgetrain.server.api.routes.base import (
     STATE_TABLE,
     STORED,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
 )
@@ -62,8 +61,8 @@ SHOWN: Final = (
     Rows(actions=("BatchGetItem",), partitions=(patterns.CHECK_INS, row_keys.DYNAMO_SOURCES)),
 )
 
-LIST_FLEET: Final = Function(
-    name="ListFleet",
+LIST_FLEET: Final = Needs(
+    function="Monitoring",
     access=Access(
         models=LISTS_TASKS,
         state_table=(
@@ -80,8 +79,8 @@ LIST_FLEET: Final = Function(
 )
 # It adds codes, but can neither read one nor sign: of the publisher's key, which signs what devices get, it reads only
 # the public part. `CHOOSES_CODES` covers the rows that say which code is the newest, and so cancel earlier ones.
-INVITE_TO_FLEET: Final = Function(
-    name="InviteToFleet",
+INVITE_TO_FLEET: Final = Needs(
+    function="Fleet",
     access=Access(
         data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
         models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS)),
@@ -100,8 +99,8 @@ INVITE_TO_FLEET: Final = Function(
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )
-CHANGE_FLEET: Final = Function(
-    name="ChangeFleet",
+CHANGE_FLEET: Final = Needs(
+    function="Fleet",
     access=Access(
         models=LISTS_TASKS,
         state_table=(
@@ -131,7 +130,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Enrolled devices, by name; or one with its history",
         Reply("One page", fleet_messages.DeviceList),
         query=queries.DevicesQuery,
-        function=LIST_FLEET,
+        needs=LIST_FLEET,
     ),
     "InviteDevice": declare_fleet_route(
         "POST /devices",
@@ -142,7 +141,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example={"name": "porch"},
         records=Records(body=("name", "count")),
         answers_secret=True,
-        function=INVITE_TO_FLEET,
+        needs=INVITE_TO_FLEET,
     ),
     "SuspendDevice": declare_fleet_route(
         "POST /devices/{device}/suspend",
@@ -154,7 +153,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.DeviceChange,
         example={"seen": {"name": "porch"}},
         records=Records(reply=("name",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "ResumeDevice": declare_fleet_route(
         "POST /devices/{device}/resume",
@@ -166,7 +165,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.DeviceChange,
         example={"seen": {"name": "porch"}},
         records=Records(reply=("name",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "RevokeDevice": declare_fleet_route(
         "POST /devices/{device}/revoke",
@@ -178,7 +177,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.DeviceRevocation,
         example={"confirm": "porch"},
         records=Records(reply=("name",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "RenameDevice": declare_fleet_route(
         "POST /devices/{device}/rename",
@@ -191,7 +190,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.NewName,
         example={"name": "garden"},
         records=Records(body=("name",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "SuspendFleet": declare_fleet_route(
         "POST /fleets/{fleet}/suspend",
@@ -203,7 +202,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.WholeFleetChange,
         example={"seen": {"device": "0" * 32, "revoked_at": None}},
         records=Records(reply=("devices",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "ResumeFleet": declare_fleet_route(
         "POST /fleets/{fleet}/resume",
@@ -215,7 +214,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.WholeFleetChange,
         example={"seen": {"device": "0" * 32, "revoked_at": None}},
         records=Records(reply=("devices",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "RevokeFleet": declare_fleet_route(
         "POST /fleets/{fleet}/revoke",
@@ -228,14 +227,14 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=fleet_messages.FleetRevocation,
         example={"confirm": "pumps"},
         records=Records(reply=("devices",)),
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "ListSites": declare_fleet_route(
         "GET /sites",
         "Sites that have joined, by name",
         Reply("One page", fleet_messages.SiteList),
         query=queries.FleetQuery,
-        function=LIST_FLEET,
+        needs=LIST_FLEET,
     ),
     "InviteSite": declare_fleet_route(
         "POST /sites",
@@ -246,7 +245,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example={"name": "north", "tasks": ["digits"], "account": "111122223333"},
         records=Records(body=("name", "tasks", "account")),
         answers_secret=True,
-        function=INVITE_TO_FLEET,
+        needs=INVITE_TO_FLEET,
     ),
     "SuspendSite": declare_fleet_route(
         "POST /sites/{site}/suspend",
@@ -257,7 +256,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "revoked",
         body=fleet_messages.SiteChange,
         example={"seen": {"left_at": None}},
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "ResumeSite": declare_fleet_route(
         "POST /sites/{site}/resume",
@@ -268,7 +267,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "revoked",
         body=fleet_messages.SiteChange,
         example={"seen": {"left_at": None}},
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
     "RevokeSite": declare_fleet_route(
         "POST /sites/{site}/revoke",
@@ -279,6 +278,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "not_confirmed",
         body=fleet_messages.SiteRevocation,
         example={"confirm": "north"},
-        function=CHANGE_FLEET,
+        needs=CHANGE_FLEET,
     ),
 }

@@ -1,15 +1,15 @@
 """Routes for images: detections, and corrections with their review.
 
-This module only declares the routes, by the names of their Lambda functions. The CDK stack deploys them, and
-`openapi.py` describes them; the handlers are the other modules of this folder. *Feedback* is an image with corrected
-boxes, which is used for training once a reviewer has accepted it.
+This module only declares the routes. The CDK stack deploys them, and `openapi.py` describes them; the handlers are the
+other modules of this folder. *Feedback* is an image with corrected boxes, which is used for training once a reviewer
+has accepted it.
 
 The positional arguments of `ApiRoute` are: method and path, OpenAPI tag, summary, successful replies by status, error
 codes, description, and the scopes of which a token needs one. `IMAGE`, `OBJECTS`, `FEEDBACK`, `OF_TASK` and
 `OF_ENDPOINT` are groups of error codes, whereas `patterns` has patterns of S3 keys. `records` says what the record of
 changes keeps of a call; with `CHANGES_NOTHING` and `NAMELESS` it keeps nothing.
 
-A `Function` has the names of its environment `variables`, which grant nothing, its IAM grants in `access`, and API
+A route's `Needs` has the names of its `variables`, which grant nothing, its IAM grants in `access`, and API
 Gateway's `rate` and `burst`. Its `extras` are optional groups of libraries, here those for images.
 """
 
@@ -36,7 +36,7 @@ from edgetrain.server.api.routes.base import (
     OF_TASK,
     STATE_TABLE,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
 )
@@ -86,13 +86,16 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.IMAGE}"},
         files=("image/jpeg", "image/png"),
         records=CHANGES_NOTHING,
-        function=Function(
+        needs=Needs(
+            function="Predictions",
             variables=("ENDPOINTS", "SHARED_ENDPOINT", "PICTURES_BUCKET"),
+            # It stores the images that callers send, and cannot read them again.
+            access=Access(data=Objects(writes=(patterns.INCOMING,))),
             rate=limits.DETECTION_RATE,
             burst=limits.DETECTION_BURST,
             memory_mb=DETECT_MB,
             extras=("pictures",),
-            endpoints="invokes",
+            invokes_endpoints=True,
         ),
     ),
     "SendFeedback": ApiRoute(
@@ -108,7 +111,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example=samples.CORRECTION,
         # Feedback is stored without its sender's name, so the call is not recorded.
         records=NAMELESS,
-        function=Function(
+        needs=Needs(
+            function="Feedback",
             variables=(MODELS, DATA, STATE_TABLE),
             # An image that is named by its id is copied from the incoming ones, which expire. The version's files in
             # ModelsBucket have the classes that the boxes may have.
@@ -132,7 +136,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         FOR_REVIEWERS,
         REVIEWERS,
         query=queries.FeedbackQuery,
-        function=Function(
+        needs=Needs(
+            function="Feedback",
             variables=(DATA, STATE_TABLE),
             access=Access(state_table=(Rows(actions=("Query",), partitions=FEEDBACK_ROWS),)),
         ),
@@ -145,7 +150,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("feedback_not_found", "not_a_reviewer", *OF_TASK),
         f"{FOR_REVIEWERS} The image of rejected feedback is deleted, so its URL leads nowhere.",
         REVIEWERS,
-        function=Function(
+        needs=Needs(
+            function="Feedback",
             variables=(DATA, STATE_TABLE),
             access=Access(
                 # `tells_missing=False` omits the right to list keys, which only turns a 403 into a 404.
@@ -166,7 +172,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example={"decision": "accept"},
         records=Records(body=("decision",)),
         is_repeatable=True,
-        function=Function(
+        needs=Needs(
+            function="Feedback",
             variables=(DATA, STATE_TABLE),
             access=Access(
                 data=Objects(lists_versions=(patterns.FEEDBACK,), deletes_versions=(patterns.FEEDBACK,)),

@@ -1,6 +1,6 @@
 """`GET /labels/{task}`: return the names of a task's classes.
 
-`lambdas/api/get_labels/handler.py` binds all arguments but the request. A detector answers with the numbers of classes,
+`lambdas/api/viewing/handler.py` binds all arguments but the request. A detector answers with the numbers of classes,
 so its callers look their names up here. The `Catalogue` reads the published versions and each task's live version from
 ModelsBucket. A task may have its own endpoint, which may come with a model that it serves before any promotion.
 """

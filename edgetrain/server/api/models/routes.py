@@ -5,8 +5,8 @@ is written. The positional arguments of `ApiRoute` are: the method and path, the
 the successful replies, the error codes, the description, and the scopes of which a token needs one. `records` names the
 fields of a call that the record of changes keeps.
 
-A `Function` is the Lambda function that serves one or more routes. `variables` are the names in its environment
-(`stacks/routes/functions.py` has the values), and `access` lists the objects and rows that its role may use. `OF_TASK`
+`Needs` names the Lambda function that serves a route. `variables` are the names in its environment
+(`stacks/routes/functions.py` has the values), and `access` lists the objects and rows that the route uses. `OF_TASK`
 and `STORED` are the error codes of any route that names a task, or that reads storage. `WATCHERS` are the scopes for
 runs.
 """
@@ -28,7 +28,7 @@ from edgetrain.server.api.routes.base import (
     STATE_TABLE,
     STORED,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
     with_etag,
@@ -44,35 +44,23 @@ FOR_RELEASERS: Final = "For people of the group `operators`, and machine users w
 OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", *OF_TASK)
 
 
-# This function also serves the route that describes the served tasks (edgetrain/server/api/predictions/routes.py).
-# `FIRST_VERSIONS` and `FIRST_LABELS` describe the models that endpoints serve before any promotion.
-GET_LABELS: Final = Function(
-    name="GetLabels",
-    variables=(MODELS, RUNS, "FIRST_VERSIONS", "FIRST_LABELS"),
-    # Manifests, the records of `OPENNESS` and those of runs show whether a version is open.
-    access=Access(
-        models=Objects(reads=(*patterns.INTERFACES, patterns.SERVED, *patterns.OPENNESS), lists=(patterns.MODELS,)),
-        runs=Objects(reads=(patterns.RUN,)),
-    ),
-)
-# This function only starts and reads executions of the state machine that promotes
+# These routes only start and read executions of the state machine that promotes
 # (stacks/constructs/promotion_workflow.py).
-START_PROMOTION: Final = Function(
-    name="StartPromotion",
+START_PROMOTION: Final = Needs(
+    function="Control",
     access=Access(
         models=Objects(reads=(*patterns.INTERFACES, patterns.COMPARISONS, patterns.SERVED, patterns.DELETED_VERSIONS))
     ),
-    variables=(MODELS, "ENDPOINTS", "SHARED_ENDPOINT", "STATE_MACHINE_ARN"),
-    executions=("StartExecution", "DescribeExecution"),
-    machine="Promotion",
+    variables=(MODELS, "ENDPOINTS", "SHARED_ENDPOINT", "PROMOTION_ARN"),
+    other_executions=(("Promotion", "StartExecution"), ("Promotion", "DescribeExecution")),
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
 )
 # The only function of the API that may sign with the publisher's key, whose signature devices require. It serves
 # roll-outs, rollbacks and a schedule's stages. It cannot write a version's files, so it cannot give devices anything
 # but published versions.
-ROLL_OUT_MODEL: Final = Function(
-    name="RollOutModel",
+ROLL_OUT_MODEL: Final = Needs(
+    function="RollOutModel",
     access=Access(
         models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES, patterns.ALLOWED_ROLLOUTS)),
         state_table=(
@@ -105,7 +93,12 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("The labels of the version", messages.Labels)},
         (*OF_TASK, "version_invalid", "file_not_found"),
         query=queries.LabelsQuery,
-        function=GET_LABELS,
+        # `FIRST_VERSIONS` and `FIRST_LABELS` describe the models that endpoints serve before any promotion.
+        needs=Needs(
+            function="Viewing",
+            variables=(MODELS, "FIRST_VERSIONS", "FIRST_LABELS"),
+            access=Access(models=Objects(reads=(*patterns.INTERFACES, patterns.SERVED), lists=(patterns.MODELS,))),
+        ),
     ),
     "GetLatestModel": ApiRoute(
         "GET /models/{task}/latest",
@@ -118,7 +111,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             "Not modified",
         ),
         OF_TASK,
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             variables=(MODELS,),
             access=Access(models=Objects(reads=(patterns.MANIFESTS,), lists=(patterns.MODELS,))),
         ),
@@ -131,7 +125,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         (*OF_TASK, "version_not_found"),
         scopes=RELEASERS,
         query=queries.VersionsQuery,
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             variables=(MODELS,),
             access=Access(
                 models=Objects(
@@ -154,7 +149,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         # A `GET` is usually not recorded, but this one hands out a model's files.
         records=Records(is_wanted=True),
         # Its role must be allowed to read the objects of the URLs that it signs.
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             variables=(MODELS, RUNS),
             access=Access(models=Objects(reads=(patterns.MODELS,)), runs=Objects(reads=(patterns.RUN,))),
         ),
@@ -167,7 +163,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         STORED,
         scopes=RELEASERS,
         query=queries.ModelsQuery,
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             access=Access(
                 models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED), lists=(patterns.MODELS,)),
                 state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),),
@@ -189,7 +186,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         example={"version": 2, "beside": 1},
         records=Records(body=("version", "beside")),
         is_repeatable=True,
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
     "StartPromotion": ApiRoute(
         "POST /models/{task}/promotions",
@@ -203,7 +200,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=release_messages.PromotionRequest,
         example={"version": 1},
         records=Records(body=("version", "force"), reply=("id",)),
-        function=START_PROMOTION,
+        needs=START_PROMOTION,
     ),
     "GetPromotion": ApiRoute(
         "GET /models/{task}/promotions/{id}",
@@ -213,7 +210,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("not_an_operator", "promotion_not_found", *STORED),
         FOR_RELEASERS,
         RELEASERS,
-        function=START_PROMOTION,
+        needs=START_PROMOTION,
     ),
     "RollOutModel": ApiRoute(
         "POST /models/{task}/rollout",
@@ -229,7 +226,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=release_messages.RolloutRequest,
         example={"version": 1, "percent": 10},
         records=Records(body=("version", "percent", "stages", "force"), reply=("percent", "sequence")),
-        function=ROLL_OUT_MODEL,
+        needs=ROLL_OUT_MODEL,
     ),
     "RollBackModel": ApiRoute(
         "POST /models/{task}/rollback",
@@ -242,6 +239,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=release_messages.RollbackRequest,
         example={"sequence": 2},
         records=Records(reply=("version", "sequence")),
-        function=ROLL_OUT_MODEL,
+        needs=ROLL_OUT_MODEL,
     ),
 }

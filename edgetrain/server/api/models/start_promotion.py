@@ -3,7 +3,7 @@
 A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
 (`edgetrain.server.central.serve_version`). The promotion's id is that execution's name, and its state is read from it.
 
-`lambdas/api/start_promotion/` serves both routes. The `catalogue` reads the published versions from ModelsBucket, and a
+`lambdas/api/control/` serves both routes. The `catalogue` reads the published versions from ModelsBucket, and a
 *manifest* is a version's record of its files and metrics. `executions` starts and reads those of the state machine.
 `check_operator` also admits a machine user with the scope `release`, `parameters(request)` refuses any query, and
 `fresh` makes a response that must not be cached.

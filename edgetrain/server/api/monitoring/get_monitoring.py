@@ -4,7 +4,7 @@ Both only read what has been stored: WatchFleet judges the drift, and RunSchedul
 
 *Drift* is a change in a model's input or answers. An entry of *attention* is something that an operator should look at,
 such as drift or a failed schedule. `monitoring` has these rows of the state table, and `catalogue` reads published
-versions from ModelsBucket. `lambdas/api/get_monitoring/handler.py` serves both routes.
+versions from ModelsBucket. `lambdas/api/monitoring/handler.py` serves both routes.
 
 `check_operator` also admits a machine user with the scope `fleet`. `parameters(request)` refuses any query parameter,
 and `fresh` makes a response that must not be cached.

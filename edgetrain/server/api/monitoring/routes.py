@@ -3,8 +3,8 @@
 *Drift* is a change in the input or the answers of a version in use. A *schedule* retrains or measures a task at
 intervals, and an *attempt* is its work for one due time. *Stages* roll a version out to a growing share of the devices.
 
-A route's declaration has its method and path, its summary, its reply and the codes of its errors. `function` is the
-Lambda function that serves it, with its grants. `records` names the fields of a request that the API's audit log keeps.
+A route's declaration has its method and path, its summary, its reply and the codes of its errors. `needs` has the
+Lambda function that serves it, and its grants. `records` names the fields of a request that the API's audit log keeps.
 """
 
 from typing import Any, Final
@@ -13,7 +13,7 @@ from edgetrain import limits
 from edgetrain.common import key_patterns as patterns
 from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.shared_grants import READS_FLEET_SUMMARY
+from edgetrain.common.shared_grants import READS_SCHEDULES
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.schedules import ScheduleEntry
 from edgetrain.server.api.fleet.routes import declare_fleet_route
@@ -27,68 +27,28 @@ from edgetrain.server.api.monitoring.messages import (
     StoredSchedule,
 )
 from edgetrain.server.api.routes.base import (
-    DATA,
-    MACHINE,
     MODELS,
     OF_TASK,
-    RUNS,
     STATE_TABLE,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
 )
-from edgetrain.server.api.runs.routes import LISTS_RUNS, PLAN_RUN, WATCHERS
+from edgetrain.server.api.runs.routes import PLAN_RUN, WATCHERS
 
-# The function of both GET routes, and of `GET /state`. It writes nothing, and reads no weights and no example. It
-# reads what WatchFleet has concluded, but not the histograms that devices and endpoints have counted.
+# Both GET routes read what WatchFleet has concluded, but not the histograms that devices and endpoints have counted.
 # `DYNAMO_ATTENTION` has what needs a person, and `DYNAMO_ATTEMPT_TOTALS` what attempts have spent.
-GET_MONITORING: Final = Function(
-    name="GetMonitoring",
+GET_MONITORING: Final = Needs(
+    function="Monitoring",
     access=Access(
-        data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
-        runs=Objects(
-            reads=(
-                patterns.RUN,
-                patterns.SEALED,
-                patterns.EVALUATED,
-                patterns.REPORTED,
-                patterns.TRAINING,
-                patterns.OUTCOME,
-            ),
-            lists=(patterns.TRAINING_FILES,),
-        ),
-        models=Objects(
-            reads=(
-                *patterns.INTERFACES,
-                patterns.SERVED,
-                patterns.COMPARISONS,
-                patterns.PROGRAM_POINTERS,
-                patterns.PROGRAM_SPECS,
-            ),
-            lists=(patterns.MODELS, patterns.PROGRAMS),
-        ),
+        models=Objects(reads=(patterns.MANIFESTS,), lists=(patterns.MODELS,)),
         state_table=(
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES,)),
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_SITES)),
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS, patterns.OPEN_ROUNDS)),
-            Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"), patterns.SITE_WORK)),
-            LISTS_RUNS,
-            *READS_FLEET_SUMMARY,
+            *READS_SCHEDULES,
         ),
     ),
-    variables=(
-        *(DATA, RUNS, MODELS, STATE_TABLE, MACHINE),
-        *("PROMOTION_ARN", "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
-    ),
-    executions=("DescribeExecution", "ListExecutions"),
-    other_executions=(
-        ("Promotion", "DescribeExecution"),
-        ("Promotion", "ListExecutions"),
-        ("CentralTraining", "DescribeExecution"),
-    ),
-    # The state of 20 tasks takes about 200 requests, whose signing and parsing need a whole processor.
+    variables=(MODELS, STATE_TABLE),
     memory_mb=limits.LAMBDA_VCPU_MB,
     rate=limits.OPERATOR_RATE,
     burst=limits.OPERATOR_BURST,
@@ -105,11 +65,11 @@ def _declare_schedule_route(key: str, summary: str, reply: Reply, *errors: str, 
     A script needs both the scopes `runs` and `release`, but API Gateway can only require one of a list. It requires
     `runs` with `WATCHERS`, or `release` with `RELEASERS`.
 
-    These routes share the functions of others (ADR 86). `PLAN_RUN` has the libraries to check a schedule's run. Stages
+    `PLAN_RUN` has the libraries to check a schedule's run. Stages
     allow roll-outs, so only `ROLL_OUT_MODEL`, which may sign these anyway, can set them.
     """
     errors = ("not_an_operator", "not_an_admin", "changed_meanwhile", *errors, *OF_TASK)
-    scopes = WATCHERS if fields["function"] is PLAN_RUN else RELEASERS  # the function checks the other one
+    scopes = WATCHERS if fields["needs"] is PLAN_RUN else RELEASERS  # the function checks the other one
     return ApiRoute(key, "releases", summary, {200: reply}, errors, FOR_SCHEDULERS, scopes, **fields)
 
 
@@ -118,7 +78,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "GET /monitoring",
         "What needs attention, and the schedules with their outcomes",
         Reply("Those of all tasks", MonitoringOverview),
-        function=GET_MONITORING,
+        needs=GET_MONITORING,
     ),
     "GetVersionMonitoring": declare_fleet_route(
         "GET /models/{task}/{version}/monitoring",
@@ -127,7 +87,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "task_not_found",
         "version_invalid",
         "version_not_found",
-        function=GET_MONITORING,
+        needs=GET_MONITORING,
     ),
     "SetSchedule": _declare_schedule_route(
         "POST /schedules/{task}",
@@ -137,7 +97,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=NewSchedule,
         example={"every": "7d", "monthly_dollars": 5, "input": {"rounds": 10}},
         records=Records(body=("every", "at", "monthly_dollars", "total_epsilon")),
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
     "SetScheduleStages": _declare_schedule_route(
         "POST /schedules/{task}/stages",
@@ -149,7 +109,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=NewStages,
         example={"stages": {"percents": [10, 50, 100], "wait_seconds": 86400}},
         records=Records(body=("stages",)),
-        function=ROLL_OUT_MODEL,
+        needs=ROLL_OUT_MODEL,
     ),
     "PauseSchedule": _declare_schedule_route(
         "POST /schedules/{task}/pause",
@@ -159,7 +119,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=ScheduleChoice,
         example={"name": "retrain"},
         records=Records(body=("name",)),
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
     "ResumeSchedule": _declare_schedule_route(
         "POST /schedules/{task}/resume",
@@ -169,6 +129,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=ScheduleChoice,
         example={"name": "retrain"},
         records=Records(body=("name",)),
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
 }

@@ -3,7 +3,7 @@
 This function only checks the body's size and content type, and turns the query into options for the endpoint. The
 endpoint's container (`training_jobs/serve/`) reads the input and runs the model.
 
-`lambdas/api/make_predictions/handler.py` calls `make_predictions`. `Endpoints` invokes the SageMaker endpoint that
+`lambdas/api/predictions/handler.py` calls `make_predictions`. `Endpoints` invokes the SageMaker endpoint that
 serves a task. A *kind of input* is a table, an image, a sensor's log and so on, and each declares its content types
 (`inputs/registry.py`).
 """

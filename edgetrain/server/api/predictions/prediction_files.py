@@ -1,7 +1,7 @@
 """The routes below `/prediction-files`: send a file in pieces, fetch its answers in parts, and delete both.
 
 A file may exceed a request's size and time, and a log has to be read as a whole. So these routes only store and fetch,
-and the function AnswerFile (`server/operations/answer_file.py`) does the work.
+and another invocation of the function does the work (`server/operations/answer_file.py`).
 """
 
 import hashlib
@@ -20,7 +20,7 @@ from edgetrain.storage.base import ObjectStore
 
 #: The most bytes of a file's name on Linux.
 MAX_NAME_BYTES: Final = 255
-#: How long a job may wait for AnswerFile. Lambda has dropped its event by then.
+#: How long a job may wait for its invocation. Lambda has dropped its event by then.
 MAX_WAITING_SECONDS: Final = 2 * limits.PREDICTION_FILE_EVENT_SECONDS
 EMPTY: Final = {"Cache-Control": NO_STORE}
 
@@ -94,7 +94,7 @@ def _check_file(file: SentFile) -> None:
         )
     if not file.size:
         raise RequestRefused("the file is empty", code="input_invalid")
-    # AnswerFile saves the file under this name.
+    # The job saves the file under this name.
     if {"/", "\0"} & {*file.name} or file.name in {".", ".."} or len(file.name.encode()) > MAX_NAME_BYTES:
         raise RequestRefused(
             f"name is {shown(file.name)}: expected a file's name of at most {MAX_NAME_BYTES} bytes, without a folder",

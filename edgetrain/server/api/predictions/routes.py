@@ -18,17 +18,17 @@ from edgetrain.contracts.prediction_files import FileAnswers
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.contracts.scopes import PERSON
 from edgetrain.server.api import samples
-from edgetrain.server.api.models.routes import GET_LABELS
 from edgetrain.server.api.predictions import messages
 from edgetrain.server.api.routes.base import (
     CHANGES_NOTHING,
+    MODELS,
     OF_ENDPOINT,
     OF_TASK,
     RUNS,
     STORED,
     ApiRoute,
     Examples,
-    Function,
+    Needs,
     Records,
     Reply,
     with_etag,
@@ -39,21 +39,49 @@ PREDICTORS: Final = ("predict", PERSON, "admin")
 FOR_PREDICTORS: Final = "For everyone who has signed in, and machine users with the scope `predict` or `admin`."
 
 _FILES: Final = (key_patterns.PREDICTION_FILES,)
-#: The grants in RunsBucket of the two functions that handle files for predictions.
-KEEPS_FILES: Final = Objects(reads=_FILES, writes=_FILES, lists_versions=_FILES, deletes_versions=_FILES)
-PREDICTION_FILES: Final = Function(
-    name="PredictionFiles",
-    access=Access(runs=KEEPS_FILES),
-    variables=(RUNS, "ANSWER_FILE"),
+#: After a file's last piece, the function invokes itself to read the file, and to have an endpoint answer it.
+#: It cannot read a model's weights.
+PREDICTION_FILES: Final = Needs(
+    function="PredictionFiles",
+    access=Access(
+        runs=Objects(reads=_FILES, writes=_FILES, lists_versions=_FILES, deletes_versions=_FILES),
+        models=Objects(
+            reads=(
+                key_patterns.SERVED,
+                key_patterns.VERSION_SPECS,
+                key_patterns.DETECTORS,
+                key_patterns.ONNX_SPECS,
+                key_patterns.VERSION_REFERENCES,
+            )
+        ),
+    ),
+    variables=(RUNS, MODELS, "ENDPOINTS", "SHARED_ENDPOINT"),
+    # A site reads the same formats: tables, workbooks, logs and sound.
+    extras=("site",),
+    # A log is read as a whole.
+    memory_mb=limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB,
+    seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    invokes_endpoints=True,
+    works_in_background=True,
     rate=limits.PREDICTION_RATE,
     burst=limits.PREDICTION_BURST,
-    starts_answering=True,
+)
+#: `FIRST_VERSIONS` has the versions that endpoints serve before any promotion.
+DESCRIBES_TASKS: Final = Needs(
+    function="Predictions",
+    variables=(MODELS, RUNS, "FIRST_VERSIONS"),
+    # Manifests, the records of `OPENNESS` and those of runs show whether a version is open.
+    access=Access(
+        models=Objects(
+            reads=(*key_patterns.INTERFACES, key_patterns.SERVED, *key_patterns.OPENNESS), lists=(key_patterns.MODELS,)
+        ),
+        runs=Objects(reads=(key_patterns.RUN,)),
+    ),
 )
 OWN_FILE: Final = Records(why_not="it concerns only the caller's own file, which is not kept")
 
 ROUTES: Final[dict[str, ApiRoute]] = {
-    # Both GET routes share the Lambda function `GET_LABELS` with the route for a model's labels. The arguments of
-    # `with_etag` describe the reply 200, its body, its ETag and the reply 304.
+    # The arguments of `with_etag` describe the reply 200, its body, its ETag and the reply 304.
     "ListServedTasks": ApiRoute(
         "GET /predictions",
         "predictions",
@@ -62,7 +90,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         STORED,
         FOR_PREDICTORS,
         PREDICTORS,
-        function=GET_LABELS,
+        needs=DESCRIBES_TASKS,
     ),
     "GetServedTask": ApiRoute(
         "GET /predictions/{task}",
@@ -78,7 +106,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         OF_TASK,
         FOR_PREDICTORS,
         PREDICTORS,
-        function=GET_LABELS,
+        needs=DESCRIBES_TASKS,
     ),
     "MakePredictions": ApiRoute(
         "POST /predictions",
@@ -113,15 +141,14 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ),
         # Its calls are left out of the record of changes, which otherwise has those of every POST.
         records=CHANGES_NOTHING,
-        # The function may only invoke the endpoints. It has no grant on a bucket or a table, so it cannot store an
-        # input. `variables` are names in its environment, `rate` and `burst` are API Gateway's limits, and the memory
-        # is the amount that comes with one whole vCPU.
-        function=Function(
+        # The memory is the amount that comes with one whole vCPU.
+        needs=Needs(
+            function="Predictions",
             variables=("ENDPOINTS", "SHARED_ENDPOINT"),
             rate=limits.PREDICTION_RATE,
             burst=limits.PREDICTION_BURST,
             memory_mb=limits.LAMBDA_VCPU_MB,
-            endpoints="invokes",
+            invokes_endpoints=True,
         ),
     ),
     "SendFilePiece": ApiRoute(
@@ -137,7 +164,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         query=messages.FilePieceQuery,
         files=("application/octet-stream",),
         records=OWN_FILE,
-        function=PREDICTION_FILES,
+        needs=PREDICTION_FILES,
     ),
     "GetFileAnswers": ApiRoute(
         "GET /prediction-files/{file}",
@@ -160,7 +187,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "An error refuses the whole file, also after earlier parts.",
         PREDICTORS,
         query=messages.FileAnswersQuery,
-        function=PREDICTION_FILES,
+        needs=PREDICTION_FILES,
     ),
     "DeletePredictionFile": ApiRoute(
         "POST /prediction-files/{file}/delete",
@@ -171,6 +198,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Without this request, they are deleted within two hours.",
         PREDICTORS,
         records=OWN_FILE,
-        function=PREDICTION_FILES,
+        needs=PREDICTION_FILES,
     ),
 }

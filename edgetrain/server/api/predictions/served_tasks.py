@@ -5,7 +5,7 @@ its own endpoint may serve a *first version* that came with the deployment. That
 `edgetrain setup` has *registered* it.
 
 Both routes read only the published descriptions of the versions, and call no endpoint. Their handler is in
-`lambdas/api/get_labels/`.
+`lambdas/api/predictions/`.
 """
 
 from collections.abc import Callable, Mapping

@@ -14,8 +14,8 @@ replies, the error codes, the description, and the scopes of which a token needs
 - `PACES` and `SPENDS`: grants on the rows by which clients' pauses are chosen, and on those of devices' used tokens.
 - `CLIENTS_WORK`: keeps a route's calls out of the record of changes.
 
-Routes whose functions have the same `name` share one. With `answers_rounds`, a function may send heartbeats and results
-to the execution that waits for the round's clients. `rate` and `burst` are API Gateway's throttling limits.
+With `answers_rounds`, a function may send heartbeats and results to the execution that waits for the round's clients.
+`rate` and `burst` are API Gateway's throttling limits.
 """
 
 from typing import Final
@@ -29,6 +29,7 @@ from edgetrain.server.api.rounds import messages
 from edgetrain.server.api.routes.base import (
     CLIENTS_WORK,
     CONTRIBUTORS,
+    MACHINE,
     MODELS,
     OF_TASK,
     PACES,
@@ -39,11 +40,11 @@ from edgetrain.server.api.routes.base import (
     STORED,
     UPDATE,
     ApiRoute,
-    Function,
+    Needs,
     Reply,
     receives_updates,
 )
-from edgetrain.server.api.runs.routes import GET_RUN
+from edgetrain.server.api.runs.routes import READS_RUN
 
 #: The error codes of a route that takes a ticket.
 TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
@@ -57,7 +58,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("Tasks that have a training program", contracts.JoinableTasks)},
         STORED,
         scopes=CONTRIBUTORS,
-        function=Function(
+        needs=Needs(
+            function="Rounds",
             variables=(MODELS,),
             access=Access(models=Objects(reads=(patterns.PROGRAMS,))),
         ),
@@ -88,11 +90,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         CONTRIBUTORS,
         query=queries.BrowserWorkQuery,
         # Its role must be allowed to read the objects of the URLs that it signs.
-        function=Function(
-            name="GetNextTask",
+        needs=Needs(
+            function="Rounds",
             variables=(MODELS, RUNS, STATE_TABLE, "IDLE_POLL_SECONDS"),
-            # Idle devices poll this function, and their many X-Ray traces would cost money.
-            is_traced=False,
+            is_polled=True,
             access=Access(
                 models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES)),
                 # The global models. `tells_missing=False` leaves out the right to list the bucket.
@@ -121,8 +122,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         CONTRIBUTORS,
         body=contracts.Heartbeat,
         records=CLIENTS_WORK,
-        function=Function(
-            name="AddHeartbeat",
+        needs=Needs(
+            function="Rounds",
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(
                 state_table=(
@@ -146,8 +147,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=contracts.UpdateOffer,
         headers=PART_BYTES,
         records=CLIENTS_WORK,
-        function=Function(
-            name="AddUpdate",
+        needs=Needs(
+            function="Rounds",
             # This is longer than API Gateway waits. A caller whose request times out asks again.
             seconds=limits.LAMBDA_TIMEOUT_SECONDS,
             variables=(MODELS, RUNS, STATE_TABLE),
@@ -174,6 +175,14 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Unlike a repeated offer, this request changes nothing.",
         CONTRIBUTORS,
         query=messages.OutcomeQuery,
-        function=GET_RUN,
+        needs=Needs(
+            function="Rounds",
+            variables=(MACHINE, RUNS, STATE_TABLE),
+            access=Access(
+                runs=Objects(reads=(patterns.CLOSED,)),
+                state_table=(READS_RUN, Rows(actions=("GetItem",), partitions=(patterns.TICKETS,))),
+            ),
+            executions=("DescribeExecution",),
+        ),
     ),
 }

@@ -1,7 +1,7 @@
 """The classes with which routes are declared, and the error codes and grants that several routes share.
 
 Each topic's `routes.py` is a table of `ApiRoute`s. One declaration has three readers: the CDK stack deploys the route
-with its function and the grants that it lists, `openapi.py` describes it, and `changes/recording.py` records its calls.
+with the function and the grants that it needs, `openapi.py` describes it, and `changes/recording.py` records its calls.
 The code that answers the routes is in the topic's other modules.
 """
 
@@ -21,13 +21,28 @@ from edgetrain.server.api.refusals import UPDATES, code_of_update
 DETECT_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
 
-# Environment variables for `Function.variables`. They only name a resource; access to it needs a grant as well.
+# Environment variables for `Needs.variables`. They only name a resource; access to it needs a grant as well.
 DATA = "DATA_BUCKET"
 RUNS = "RUNS_BUCKET"
 MODELS = "MODELS_BUCKET"
 STATE_TABLE = "LEDGER_TABLE"
 MACHINE: Final = "STATE_MACHINE_ARN"
 
+#: The API's functions. Routes share one if the same callers may use them (docs/adr/0009-access-to-the-api.md).
+FunctionName = Literal[
+    "Predictions",
+    "PredictionFiles",
+    "Feedback",
+    "Viewing",
+    "Control",
+    "RollOutModel",
+    "Monitoring",
+    "Fleet",
+    "Rounds",
+    "Devices",
+    "Sites",
+    "Public",
+]
 Machine = Literal["FederatedTraining", "Promotion", "CentralTraining"]
 
 # Grants on rows of the state table.
@@ -38,11 +53,10 @@ SPENDS: Final = Rows(actions=("PutItem",), partitions=(row_keys.dynamo_spent("*"
 #: For functions that create, use or cancel the codes with which devices and sites enrol. These rows only say which code
 #: of a name is the valid one, so they do not suffice to enrol (`edgetrain.server.state.fleet.codes`).
 CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_NEWEST_CODES,))
-#: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route.
-#: `serve_route` then records its calls.
+#: Each function with a recorded route gets this grant and `CHANGES_TABLE`. `serve_routes` then records its calls.
 RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,))
-#: The stack gives this grant to each function with an action (`edgetrain.server.api.idempotency`). Without `Query`, a
-#: function finds only the rows of the keys that it is sent.
+#: Each function with an action gets this grant (`edgetrain.server.api.idempotency`). Without `Query`, a function
+#: finds only the rows of the keys that it is sent.
 KEEPS_ANSWERS: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ACTIONS,))
 #: Functions that clients poll count those clients, and read when schedules need them awake, to choose their pauses
 #: (`edgetrain.server.api.rounds.pacing`).
@@ -68,28 +82,25 @@ def receives_updates(*also: str) -> Objects:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Function:
-    """The Lambda function that serves a route, with its grants and its rate limit."""
+class Needs:
+    """What a route needs of the Lambda function that serves it, and its rate limit."""
 
-    #: Its name, if several routes that need the same grants share it. By default it has its route's name.
-    name: str | None = None
+    #: The function gets what all its routes need together.
+    function: FunctionName
     access: Access = field(default_factory=Access)
     #: Names in its environment (`stacks.routes.functions` has the values).
     variables: tuple[str, ...] = ()
     #: The optional groups of libraries that its code needs.
     extras: tuple[Extra, ...] = ()
-    #: API Gateway's limits for its routes: requests a second, and requests at once.
+    #: API Gateway's limits for the route: requests a second, and requests at once.
     rate: int = limits.API_RATE
     burst: int = limits.API_BURST
     memory_mb: int = SMALL_MB
     #: If this is longer than API Gateway waits, the caller has to ask again for the result.
     seconds: int = limits.API_FUNCTION_SECONDS
-    # Set if it may invoke the SageMaker endpoints.
-    endpoints: Literal["invokes"] | None = None
-    #: Its actions on the executions of a state `machine`.
+    invokes_endpoints: bool = False
+    #: Its actions on the executions of federated runs, and on those of other state machines.
     executions: tuple[ExecutionAction, ...] = ()
-    machine: Machine = "FederatedTraining"
-    #: Its actions on the executions of further state machines.
     other_executions: tuple[tuple[Machine, ExecutionAction], ...] = ()
     #: Whether it may send heartbeats and results to the executions that wait for a round's clients.
     answers_rounds: bool = False
@@ -100,10 +111,10 @@ class Function:
     asks_keeper: bool = False
     reads_quota: bool = False
     wakes_sites: bool = False
-    #: Whether it may invoke AnswerFile, which answers a file for predictions.
-    starts_answering: bool = False
-    #: Whether X-Ray traces its calls. False if idle devices call it, because their many traces would cost money.
-    is_traced: bool = True
+    #: Whether the function invokes itself, for work that outlasts the request.
+    works_in_background: bool = False
+    #: Whether idle devices call it. X-Ray does not trace such a function, because its many traces would cost money.
+    is_polled: bool = False
 
 
 class Examples(dict[str, Any]):
@@ -159,7 +170,7 @@ class ApiRoute:
         records: What the record of changes keeps of its calls.
         is_repeatable: Whether a repeat has no further effect in any case, so that it needs no `Idempotency-Key`.
         answers_secret: Whether its response has a secret, which may be stored only encrypted.
-        function: The Lambda function that serves it.
+        needs: The Lambda function that serves it, and what it needs there.
     """
 
     key: str
@@ -179,7 +190,7 @@ class ApiRoute:
     records: Records = field(default_factory=Records)
     is_repeatable: bool = False
     answers_secret: bool = False
-    function: Function = field(kw_only=True)
+    needs: Needs = field(kw_only=True)
 
     @property
     def is_action(self) -> bool:

@@ -5,7 +5,7 @@ default training settings. A task may have a *trainer*, which is the user's own 
 a solved layer), which takes no gradient steps. `fresh` returns a 200 response that must not be cached, and `shown`
 quotes a caller's value safely for a message.
 
-The Lambda handler in `lambdas/api/plan_run/` calls `get_plan_options`.
+The Lambda handler in `lambdas/api/control/` calls `get_plan_options`.
 `fleet` counts the devices that may train a task.
 """
 

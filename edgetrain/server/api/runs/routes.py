@@ -5,7 +5,7 @@ This module has only data, from which the stacks and the OpenAPI document are ma
 errors, and optionally a longer description and its scopes. `STORED` has the code for unavailable storage. `records`
 says which fields of a call go into the record of changes.
 
-A route's `Function` lists the IAM grants of its Lambda function: patterns of keys in each bucket, partitions of the
+A route's `Needs` lists the IAM grants that it needs in its function: patterns of keys in each bucket, partitions of the
 state table, and actions on the state machine's `executions`. Its `variables` are the names in its environment, which
 give it the buckets, the table and the state machine (`MACHINE`).
 """
@@ -27,7 +27,7 @@ from edgetrain.server.api.routes.base import (
     STATE_TABLE,
     STORED,
     ApiRoute,
-    Function,
+    Needs,
     Records,
     Reply,
 )
@@ -48,47 +48,18 @@ LISTS_RUNS: Final = Rows(
 #: The grant to read a run's number within its task from the index of runs.
 READS_NUMBERS: Final = (Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUN_INDEX,)),)
 
-#: The route that returns the outcome of a ticket shares this function.
-GET_RUN: Final = Function(
-    name="GetRun",
-    access=Access(
-        runs=Objects(reads=(patterns.RUN, *RECORDS)),
-        state_table=(
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
-            Rows(
-                actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.CLIENT_ROWS, patterns.SITE_WORK)
-            ),
-            Rows(actions=("GetItem", "Query"), partitions=(patterns.TICKETS,)),
-            *READS_NUMBERS,
-        ),
-    ),
-    variables=(MACHINE, RUNS, STATE_TABLE),
-    executions=("DescribeExecution",),
-)
-
-# This function serves the plans below. Routes of other modules that check a run's input share it: those for schedules,
-# and the comparison of two versions. It reads what the states StartRun and ReservePrivacy check, the devices, and the
-# records of recent rounds, but no example. It writes only schedules and the results of comparisons, and can neither
-# start a run nor allow a roll-out.
+# The routes that check a run's input: plans, schedules, and the comparison of two versions. They read what the states
+# StartRun and ReservePrivacy check, the devices, and the records of recent rounds, but no example. They write only
+# schedules and the results of comparisons, and cannot allow a roll-out.
 # The mask keeper is the function that helps to unmask a sum under secure aggregation. "MASK_KEEPER" shows whether the
 # deployment has one. This function may not invoke it, because it can read the seeds of the masks in a round's records.
-PLAN_RUN: Final = Function(
-    name="PlanRun",
+PLAN_RUN: Final = Needs(
+    function="Control",
     access=Access(
         data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
         models=Objects(
-            reads=(
-                patterns.PROGRAMS,
-                patterns.STRATEGIES,
-                *patterns.BASE_VERSIONS,
-                *patterns.OPENNESS,
-                patterns.DELETED_VERSIONS,
-                patterns.SERVED,
-                patterns.DETECTORS,
-                patterns.ONNX_SPECS,
-                patterns.BUDGET_EVIDENCE,
-                patterns.COMPARISONS,
-            ),
+            # They need nearly all of a version's files, whose single patterns would not fit into a role.
+            reads=(patterns.PROGRAMS, patterns.STRATEGIES, patterns.MODELS, patterns.BUDGET_EVIDENCE),
             writes=(patterns.COMPARISONS,),
         ),
         runs=Objects(reads=(patterns.RUN, *RECORDS)),
@@ -135,7 +106,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         STORED,
         scopes=WATCHERS,
         query=queries.RunsQuery,
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             access=Access(
                 runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)), state_table=(LISTS_RUNS,)
             ),
@@ -160,7 +132,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         records=Records(
             body=("task", "run_id", "rounds", "sites", "base_version", "publish", "promote"), reply=("run_id", "how")
         ),
-        function=Function(
+        needs=Needs(
+            function="Control",
             access=Access(
                 models=Objects(
                     reads=(patterns.PROGRAM_POINTERS, patterns.MANIFESTS, patterns.SERVED, *patterns.OPENNESS),
@@ -183,7 +156,23 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("run_not_found", *STORED),
         scopes=WATCHERS,
         query=queries.RunQuery,
-        function=GET_RUN,
+        needs=Needs(
+            function="Viewing",
+            access=Access(
+                runs=Objects(reads=(patterns.RUN, *RECORDS)),
+                state_table=(
+                    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
+                    Rows(
+                        actions=("BatchGetItem",),
+                        partitions=(row_keys.DYNAMO_RUNS, patterns.CLIENT_ROWS, patterns.SITE_WORK),
+                    ),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                    *READS_NUMBERS,
+                ),
+            ),
+            variables=(MACHINE, RUNS, STATE_TABLE),
+            executions=("DescribeExecution",),
+        ),
     ),
     "StopRun": ApiRoute(
         "POST /runs/{run}/stop",
@@ -195,7 +184,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=run_messages.StopRequest,
         example={"seen": {"status": "RUNNING"}},
         records=Records(reply=("status",)),
-        function=Function(
+        needs=Needs(
+            function="Control",
             access=Access(state_table=(READS_RUN,)),
             variables=(MACHINE, STATE_TABLE),
             executions=("DescribeExecution", "StopExecution"),
@@ -208,7 +198,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("The details", run_messages.RunDetails)},
         ("run_not_found", *STORED),
         scopes=WATCHERS,
-        function=Function(
+        needs=Needs(
+            function="Viewing",
             access=Access(
                 runs=Objects(reads=(patterns.RUN, *RECORDS, patterns.QUALITY, patterns.REPORTS)),
                 # `tells_missing=False` leaves out `s3:ListBucket`, so S3 answers 403 instead of 404 for a missing key.
@@ -228,7 +219,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         is_repeatable=True,
         # The function reads what the state WriteReport reads. It may write only interim reports, which have other keys
         # than the report that this state writes at a run's end.
-        function=Function(
+        needs=Needs(
+            function="Control",
             access=Access(
                 data=Objects(reads=(patterns.DATA_INDEX,)),
                 models=Objects(reads=(patterns.PROGRAM_SPECS,)),
@@ -260,7 +252,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         body=dict[str, Any],
         example=samples.RUN,
         records=CHANGES_NOTHING,
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
     "GetPlanOptions": ApiRoute(
         "GET /plans/options",
@@ -270,6 +262,6 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         ("not_an_admin", "not_an_operator", "run_not_found", *STORED),
         scopes=WATCHERS,
         query=queries.OptionsQuery,
-        function=PLAN_RUN,
+        needs=PLAN_RUN,
     ),
 }

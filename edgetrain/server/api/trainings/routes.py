@@ -1,6 +1,6 @@
 """Declare the route with which administrators read central trainings.
 
-The CDK stack deploys the route and its Lambda function from this declaration, and the OpenAPI description is generated
+The CDK stack deploys the route and its grants from this declaration, and the OpenAPI description is generated
 from it (`routes/base.py`). `list_trainings.py` answers the requests.
 """
 
@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.common.grants import Access, Objects
 from edgetrain.common.key_patterns import TRAINING_FILES, TRAINING_RECORDS
 from edgetrain.server.api import queries
-from edgetrain.server.api.routes.base import RUNS, STORED, ApiRoute, Function, Reply
+from edgetrain.server.api.routes.base import RUNS, STORED, ApiRoute, Needs, Reply
 from edgetrain.server.api.runs.routes import WATCHERS
 from edgetrain.server.api.trainings.messages import TrainingList
 
@@ -26,14 +26,13 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         # Every person's token has one of these scopes, so the function itself checks for an administrator.
         scopes=WATCHERS,
         query=queries.TrainingsQuery,
-        # The function may read only the trainings' records in RunsBucket, whose name it gets in the variable `RUNS`. It
-        # cannot read a training's report, which has images of the test set.
-        function=Function(
+        # The function cannot read a training's report, which has images of the test set.
+        needs=Needs(
+            function="Control",
             access=Access(runs=Objects(reads=TRAINING_RECORDS, lists=(TRAINING_FILES,))),
             variables=(RUNS,),
             # A training that has stored no outcome has the status of its execution.
-            executions=("DescribeExecution",),
-            machine="CentralTraining",
+            other_executions=(("CentralTraining", "DescribeExecution"),),
             rate=limits.OPERATOR_RATE,
             burst=limits.OPERATOR_BURST,
         ),

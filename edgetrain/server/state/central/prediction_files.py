@@ -84,6 +84,6 @@ class PredictionFile:
 
 
 def start_answering(lambda_client: Any, function: str, file: PredictionFile) -> None:
-    """Invoke the `function` AnswerFile for a file, without waiting for it."""
+    """Invoke the `function` that answers a file, without waiting for it."""
     event = json.dumps({"sender": file.sender, "file": file.name})
     lambda_client.invoke(FunctionName=function, InvocationType="Event", Payload=event)

@@ -18,7 +18,7 @@ from edgetrain.sdk.users.changes import read_changes
 from edgetrain.server.api.changes.recording import Recorder
 from edgetrain.server.api.http import CHANGES_TABLE, Request, Response, fresh, utc
 from edgetrain.server.api.routes import ROUTES
-from edgetrain.server.api.routes.base import ApiRoute, Function
+from edgetrain.server.api.routes.base import ApiRoute, Needs
 from edgetrain.server.state.change_entries import CHARACTERS
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.storage.rows import TableRows
@@ -85,7 +85,7 @@ def test_each_route_that_is_not_excepted_is_recorded_before_it_works(name: str) 
 
 
 def test_a_new_route_is_recorded_without_saying_so() -> None:
-    routes = {"New": ApiRoute("DELETE /new/{id}", "new", "New", {}, function=Function())}
+    routes = {"New": ApiRoute("DELETE /new/{id}", "new", "New", {}, needs=Needs(function="Control"))}
     recording = recorder(MemoryTable(), routes)
     request = Request(route="DELETE /new/{id}", path={"id": "7"}, body=b'{"code": "secret"}', claims={"client_id": "c"})
     recording.call(lambda _: fresh({"code": "secret"}), request)

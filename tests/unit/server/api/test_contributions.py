@@ -21,7 +21,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.learners import LearnerSpec
 from edgetrain.contracts.tickets import RoundsTaken
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.errors import RequestRefused, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
@@ -39,6 +39,7 @@ from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.storage.rows import TableRows, row_key
 from tests.helpers.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
 from tests.helpers.api.openapi import schema_of
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table

@@ -27,7 +27,7 @@ from edgetrain.server.api.devices.enrol_device import ID_DIGITS
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import API, START, Deployment
-from tests.helpers.project import ROOT, find_handler
+from tests.helpers.project import ROOT
 
 EVENTS = ROOT / "tests" / "events"
 REPORT = {
@@ -375,12 +375,6 @@ def test_the_golden_events_follow_one_another(cloud: Deployment):
         # In reality, each request that changes something has its own token.
         event["requestContext"]["authorizer"]["lambda"]["token"] += name
         assert cloud.play(event)["statusCode"] == status, name
-
-
-@pytest.mark.parametrize("name", ["enrol_device", "get_device_model", "add_device_report", "add_device_feedback"])
-def test_a_handler_is_called_after_its_route(name: str):
-    handler = find_handler(name).read_text()
-    assert handler.startswith(f'"""Route {event_of(name)["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
 
 
 def test_answers_are_as_they_are_described(cloud: Deployment):

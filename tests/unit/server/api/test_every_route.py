@@ -9,9 +9,10 @@ from operator import getitem
 
 import pytest
 
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from tests.helpers.api.all_routes import WITH_BODY, open_routes, places, status_of
 from tests.helpers.api.every_route import BODIES, OPERATIONS, VALUES, event_of, find_valid_body
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 
 #: The same for query parameters, as they occur in a URL.

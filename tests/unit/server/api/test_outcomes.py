@@ -13,7 +13,7 @@ from jsonschema import Draft202012Validator
 
 from edgetrain import keys
 from edgetrain.contracts import Ticket
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.errors import RequestRefused
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
@@ -23,6 +23,7 @@ from edgetrain.server.api.rounds.get_outcome import ClosedRounds, get_outcome
 from edgetrain.server.api.runs.status import Runs
 from tests.helpers.api.contributing import EVENTS
 from tests.helpers.api.openapi import schema_of
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import update_of

@@ -32,7 +32,7 @@ TABLE = ("Pumps in May\nHeat;Line;Age;Who\n" + "".join(f"{at},5;{'ABZ'[at % 3]};
 
 @dataclass
 class Service:
-    """The API with the live task `pumps`. AnswerFile runs only when `work` is called."""
+    """The API with the live task `pumps`. A file's job runs only when `work` is called."""
 
     api: Api
 

@@ -12,12 +12,12 @@ from edgetrain import keys
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.scopes import SCOPES, written
 from edgetrain.contracts.versions import VersionAccess
-from edgetrain.deployment.handlers.route_entry import serve_route
 from edgetrain.server.api.models.download_model import download_model
 from edgetrain.server.api.routes import ROUTES
 from edgetrain.server.api.runs.launch_run import launch_run
 from tests.helpers.api.console import Console
 from tests.helpers.api.gateway import Answer, event_of
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.schedules import SERVED_SPEC
 from tests.helpers.rounds.federation import put_program
@@ -166,7 +166,7 @@ def test_a_plan_shows_the_refusal_that_its_caller_would_get():
 def test_every_route_that_could_release_a_version_is_tried():
     """Those are the routes that start an execution, or change a task's models or schedules."""
     tried = {event_of(method, path, {}, b"")["routeKey"] for (method, path, *_), _ in CAUSES.values()}
-    starting = {route.key for route in ROUTES.values() if "StartExecution" in route.function.executions}
+    starting = {route.key for route in ROUTES.values() if "StartExecution" in route.needs.executions}
     changing = {key for route in ROUTES.values() if (key := route.key).startswith(("POST /models", "POST /schedules"))}
     assert {key for key in starting | changing if key.startswith("POST")} - tried == {
         "POST /models/{task}/comparisons",  # it only names the evaluations, which the caller has to start

@@ -5,7 +5,6 @@ import os
 import re
 import subprocess
 import sys
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,19 +15,21 @@ from pydantic.alias_generators import to_snake
 from edgetrain import errors
 from edgetrain.deployment.handlers import route_entry as entry
 from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.http import Response
 from edgetrain.server.api.refusals import CODES
-from edgetrain.server.api.routes import ROUTES, routes_by_function
-from edgetrain.server.api.routes.base import Function
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.routes.functions import FUNCTIONS, list_routes
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.incoming_images import S3ImageStore
 from tests.helpers.api.bad_requests import DETECTIONS, JSON, make_image
 from tests.helpers.api.console import NAMES
 from tests.helpers.api.gateway import Api, event_of
-from tests.helpers.api.handlers import FOLDERS, served_by
+from tests.helpers.api.handlers import FOLDERS, read_routes
 from tests.helpers.fakes.federation import PlayedRun
 from tests.helpers.fakes.feedback import IMAGE, waiting_feedback
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.project import ROOT, find_handler
+from tests.helpers.rounds.handlers import Context
 
 EVENTS = sorted((ROOT / "tests" / "events" / "routes").glob("*.json"))
 #: test_console.py uses these.
@@ -49,7 +50,9 @@ STATUSES = {"send_file_piece": 204, "get_file_answers": 202, "delete_prediction_
 
 def test_every_route_has_its_golden_event_and_its_handler() -> None:
     sources = {name: find_handler(folder).read_text() for name, folder in FOLDERS.items()}
-    assert {path.stem for path in EVENTS} == {name for name, text in sources.items() if text.startswith('"""Route')}
+    assert {path.stem for path in EVENTS} == {name for name, text in sources.items() if text.startswith('"""Route')} - {
+        "answer_file"
+    }
 
 
 @pytest.mark.parametrize(
@@ -69,9 +72,6 @@ def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     answer = api.play(event)
     assert answer.status == STATUSES.get(path.stem, 200)
     assert answer.headers["X-Content-Type-Options"] == "nosniff"
-    about = find_handler(FOLDERS[path.stem]).read_text().partition("\n")[0]
-    assert about.startswith('"""Route')
-    assert event["routeKey"] in about.partition(": `edgetrain.server.api.")[0]
 
 
 @pytest.mark.parametrize("is_base64", [True, False])
@@ -152,14 +152,38 @@ def test_stores_are_created_on_first_use_and_share_their_clients(monkeypatch: py
 
 
 def test_each_handler_serves_the_routes_that_name_its_function() -> None:
-    for function, routes in routes_by_function().items():
-        assert set(served_by(to_snake(function))) == {to_snake(name.removesuffix("ByDevice")) for name in routes}
+    for function in FUNCTIONS:
+        routes = {to_snake(name.removesuffix("ByDevice")) for name in list_routes(function)}
+        served = read_routes(to_snake(function))
+        assert served.keys() == routes
+        assert [name for name, source in served.items() if not re.search(rf"\b{name}\b", source)] == []
 
 
-def test_two_different_functions_cannot_have_one_name() -> None:
-    other = replace(ROUTES["GetRun"], function=Function(name="StopRun"))
-    with pytest.raises(ValueError, match="routes Other and StopRun have different functions"):
-        routes_by_function({**ROUTES, "Other": other})
+def serve_names(*names):
+    """Return a handler whose routes answer with their names and their path parameters."""
+    return entry.serve_routes(
+        **{name: lambda request, name=name: Response(200, {name: dict(request.path)}, {}) for name in names}
+    )
+
+
+def test_the_router_leads_every_event_to_its_route() -> None:
+    handler = serve_names(*(name for name in ROUTES if not name.endswith("ByDevice")))
+    for path in EVENTS:
+        event = json.loads(path.read_text())
+        answer = handler(event, Context())
+        assert json.loads(answer["body"]) == {path.stem.title().replace("_", ""): event.get("pathParameters", {})}
+        assert answer["headers"] == {"X-Content-Type-Options": "nosniff", "Content-Type": "application/json"}
+
+
+@pytest.mark.parametrize("run", ["a/details", "a%2Fdetails", "../state", "", "é <b>\n"])
+def test_the_router_follows_the_route_that_api_gateway_has_authorised(run: str) -> None:
+    event = event_of("GET", "/runs/a", {}, b"") | {"rawPath": f"/api/runs/{run}", "pathParameters": {"run": run}}
+    answer = serve_names("GetRunDetails", "GetState", "GetRun")(event, Context())
+    assert json.loads(answer["body"]) == {"GetRun": {"run": run}}
+
+
+def test_a_function_does_not_answer_the_route_of_another() -> None:
+    assert serve_names("ListRuns", "GetRunDetails")(event_of("GET", "/runs/a", {}, b""), Context())["statusCode"] == 404
 
 
 @pytest.mark.usefixtures("account")
@@ -222,7 +246,7 @@ def modules_of(names: list[str]) -> set[str]:
         "API_URL": "https://api.example",
         "OPERATOR_ACCOUNT": "123456789012",
         "SHARED_ENDPOINT": "s",
-        "ANSWER_FILE": "a",
+        "AWS_LAMBDA_FUNCTION_NAME": "a",
         "PYTHONPATH": str(ROOT),
     }
     paths = [str(find_handler(name)) for name in names]
@@ -232,14 +256,10 @@ def modules_of(names: list[str]) -> set[str]:
 
 
 def test_a_cold_start_imports_nothing_heavy() -> None:
-    decoding = ["detect_objects", "send_feedback", "add_device_feedback"]
-    checking = ["add_update", "add_site_answer", "start_promotion"]
-    training = ["plan_run"]
-    others = modules_of(sorted({FOLDERS[path.stem] for path in EVENTS} - {*decoding, *checking, *training}))
-    assert not {"numpy", "PIL", "safetensors", "ai_edge_litert", "tensorflow", "aws_cdk", "typer"} & others
-    assert not {"PIL", "ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.models.runtime"} & modules_of(
-        checking
-    )
-    detecting = modules_of(decoding)
-    assert {"numpy", "PIL"} <= detecting
-    assert not {"ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.models.runtime"} & detecting
+    never = {"ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.models.runtime"}
+    light = modules_of(["viewing", "monitoring", "fleet", "public", "roll_out_model"])
+    assert not {"numpy", "PIL", "safetensors", *never} & light
+    assert not {"PIL", *never} & modules_of(["rounds", "sites"])
+    decoding = modules_of(["predictions", "feedback", "devices"])
+    assert {"numpy", "PIL"} <= decoding
+    assert not never & decoding

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from edgetrain.contracts import DeviceRow, SiteJob, SiteOutcome, SiteRow, SiteTerms
-from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.declare_site import declare_site
 from edgetrain.server.api.devices.get_site_work import get_site_work
@@ -16,9 +16,9 @@ from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.contributing import EVENTS
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import MemoryTable
-from tests.helpers.project import find_handler
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -29,9 +29,6 @@ def event_of(name: str) -> Any:
 
 def status_of(name: str, route: Route) -> int:
     event = event_of(name)
-    routes, _, module = find_handler(name).read_text().partition(": ")
-    assert event["routeKey"] in routes.split(maxsplit=1)[1].split(" and ")
-    assert module.startswith(f"`edgetrain.server.api.devices.{name}`.")
     event["requestContext"]["authorizer"]["lambda"]["token"] += name  # each change has its own token
     return int(serve_route(route)(event, FakeContext())["statusCode"])
 

@@ -7,11 +7,11 @@ from functools import partial
 import pytest
 
 from edgetrain.contracts.devices import StagePlan
-from edgetrain.deployment.handlers.route_entry import serve_route
 from edgetrain.server.api.runs.launch_run import launch_run
 from tests.helpers.api.console import Console
 from tests.helpers.api.every_route import event_of
 from tests.helpers.api.gateway import Answer
+from tests.helpers.api.serving import serve_route
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.schedules import Scheduled
 
