@@ -306,6 +306,9 @@ class Callers:
             device.heartbeat(ticket)
         with refusal_of("Rounds"):
             bring_update(device, ticket, spec)
+        own = self._ask("Rounds", "GET", browser, headers=self.contributor).json()
+        outcome = f"/rounds/{ticket.round_id}/outcome?ticket={own['ticket']}"
+        assert self._ask("Rounds", "GET", outcome, headers=self.contributor).json()["state"] == "open"
         self._ask("Control", "POST", f"/runs/{run_id}/stop", headers=self.reviewer)
 
     def _ask_as_site(self, number: int) -> None:
