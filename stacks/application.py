@@ -17,12 +17,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
-from aws_cdk import App, CfnOutput
+from aws_cdk import App, CfnOutput, Stack
 
 from edgetrain import limits
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.naming import (
     DEPLOYING_VARIABLE,
+    DEPLOYMENT_TAG,
     NEXT_STEP,
     SITE_STACK,
     checked_prefix,
@@ -43,7 +44,7 @@ from stacks.identity import IdentityStack, read_domain_prefix, requires_second_f
 from stacks.inference import InferenceStack
 from stacks.last_settings import keep_last_settings, refuse_deployment
 from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
-from stacks.observability import ObservabilitySettings, ObservabilityStack
+from stacks.observability import ObservabilityStack
 from stacks.packaging.serving import ServingArtifacts, build_serving
 from stacks.packaging.setup import SetupArchives, build_setup_archives
 from stacks.project import PROJECT
@@ -120,9 +121,8 @@ class ApplicationSettings:
         keep_updates_days: The days after which updates without noise are deleted; None keeps them.
         recovery_days: The days for which deleted and replaced data and models can be restored; None is the default.
         memory: The memory of the functions that hold a whole model.
-        edge: The settings of the API.
+        edge: The settings of the API and of the alarms.
         web: The settings of the web app's site.
-        observability: The settings of the stack with the alarms.
         setup: What the deployment fills itself with, and its first operator.
     """
 
@@ -139,7 +139,6 @@ class ApplicationSettings:
     memory: FunctionMemory
     edge: EdgeSettings
     web: WebSettings
-    observability: ObservabilitySettings
     setup: SetupSettings
 
     @classmethod
@@ -168,7 +167,6 @@ class ApplicationSettings:
             ),
             edge=EdgeSettings.of(app.node),
             web=WebSettings.of(app.node),
-            observability=ObservabilitySettings.of(app.node),
             setup=SetupSettings.of(app.node, has_endpoints=serving.is_deployed),
         )
 
@@ -193,6 +191,7 @@ def add_stacks(
     """
     prefix = settings.prefix
     target = settings.target
+    deployment = f"{prefix}Edgetrain"
     storage_stack = StorageStack(
         app, f"{prefix}EdgetrainStorage", own_key=settings.own_key, recovery_days=settings.recovery_days
     )
@@ -242,6 +241,7 @@ def add_stacks(
         endpoints=endpoints,
         federated=federated.state_machine,
         migration=federated.migration,
+        deployment=deployment,
         target=target,
         archives=archives,
         artifacts=artifacts,
@@ -265,12 +265,14 @@ def add_stacks(
     observability = ObservabilityStack(
         app,
         f"{prefix}EdgetrainObservability",
-        settings=settings.observability,
         federated=federated,
         central=central,
         edge=edge,
         endpoints=endpoints,
     )
+    # CloudFormation passes a stack's tags on to its resources.
+    for child in app.node.children:
+        Stack.of(child).add_stack_tag(DEPLOYMENT_TAG, deployment)
     # A user may deploy only up to the federated, the edge or the observability stack. So each of these has an output
     # with the command that finishes such a deployment.
     CfnOutput(federated, NEXT_STEP, value=make_setup_command(prefix))
@@ -336,6 +338,6 @@ def _advise_on_stacks(app: App, prefix: str) -> None:
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:
         sys.stderr.write(
             f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. "
-            "`--all` adds an image of 1.7 GB for central training, and alarms that cost money. "
+            "`--all` adds an image of 1.7 GB for central training, and further alarms, which cost money. "
             "`edgetrain deploy` does all steps.\n"
         )

@@ -174,6 +174,7 @@ class CentralStack(Stack):
         endpoints: InferenceStack | None,
         federated: sfn.StateMachine,
         migration: Migration,
+        deployment: str,
         target: Target,
         archives: LayerArchives,
         artifacts: ServingArtifacts,
@@ -189,6 +190,7 @@ class CentralStack(Stack):
             endpoints: The stack with the endpoints, or None in a deployment without serving.
             federated: The state machine `FederatedTraining`, which only the optional notebook instance needs.
             migration: The function that migrates the stored data.
+            deployment: The value of the tag for costs, which training jobs get, too.
             target: The Python runtime and the processor architecture of the functions.
             archives: The zip files of the functions' layers.
             artifacts: The folders from which container images are built.
@@ -210,6 +212,7 @@ class CentralStack(Stack):
                 "TRAINING_IMAGE": image.uri,
                 "TRAINING_ROLE_ARN": job_role.role_arn,
                 "TRAINING_INSTANCE_TYPE": settings.instance_type,
+                "TRAINING_DEPLOYMENT": deployment,
                 "TRAINING_GPUS": "yes" if settings.trains_on_gpus else "no",
                 **({} if storage.key is None else {"TRAINING_KEY_ARN": storage.key.key_arn}),
             },

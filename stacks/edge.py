@@ -12,7 +12,7 @@ Gateway calls the route's function.
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Literal, Self, get_args
 
@@ -23,6 +23,7 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct, Node
 
 from edgetrain import limits
+from edgetrain.common.telemetry import TICKS
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.contracts.scopes import written
@@ -35,9 +36,12 @@ from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.server.api.routes.base import ApiRoute
+from stacks.constructs.alarm_topic import AlarmSettings, provide_alarm_topic
+from stacks.constructs.alarms import Alarms, define_basic_alarms
 from stacks.constructs.answer_file import create_answer_file
 from stacks.constructs.fleet_watch import create_fleet_watch
 from stacks.constructs.http_api import HttpApi, Route
+from stacks.constructs.metrics import ApiMetrics, FederationMetrics, MonitoredFunction
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.constructs.schedules import create_edge_schedules
 from stacks.constructs.setup import Setup
@@ -70,12 +74,14 @@ class EdgeSettings:
         keep_images: How long the API keeps the images that are sent for detection: `day` or `never`.
         api_rollouts: Whether the API's functions may sign roll-outs, given as `yes` or `no`.
         idle_poll_seconds: The pause between two polls of an idle device. With None, it depends on the fleet's size.
+        alarms: Whom the alarms notify.
     """
 
     cors_origins: tuple[str, ...] = ()
     keep_images: KeepImages = "day"
     api_rollouts: bool = True
     idle_poll_seconds: int | None = None
+    alarms: AlarmSettings = field(default_factory=AlarmSettings)
 
     @classmethod
     def of(cls, node: Node) -> Self:
@@ -96,6 +102,7 @@ class EdgeSettings:
             idle_poll_seconds=read_integer_setting(
                 node, "idle_poll_seconds", limits.IDLE_PAUSE_SECONDS, limits.MAX_SLEEP_SECONDS
             ),
+            alarms=AlarmSettings.of(node),
         )
 
 
@@ -104,7 +111,7 @@ class EdgeStack(Stack):
 
     They share a stack because they depend on each other: the distribution needs the API's URL, the web client needs the
     distribution's URL, and the API's authoriser needs the web client's id. The stack also has the functions WatchFleet
-    and RunSchedules. `stacks/observability.py` monitors its `api` and its `functions`.
+    and RunSchedules, and the basic alarms. `stacks/observability.py` monitors its `api` and its `functions`.
 
     Outputs: `ApiFormat`, `ApiId`, `ApiUrl`, `AuthorizerId`, `PromotionArn`, `StartRound`, `WebClientId`, `WebUrl`,
     `WebBucket`, `DistributionId` if there is a distribution, and the results of `Setup`.
@@ -145,7 +152,7 @@ class EdgeStack(Stack):
             archives: The built files of the Lambda layers.
             setup_files: The web app, sample data and pretrained models with which `Setup` fills the deployment, or
                 None.
-            operator: The e-mail address of the person whom `Setup` invites, or None.
+            operator: The e-mail address of the person whom `Setup` invites, and whom alarms notify by default, or None.
             prefix: The prefix of the names of the deployment's stacks.
             lambdas: The folder with the functions' handlers.
         """
@@ -219,6 +226,12 @@ class EdgeStack(Stack):
         )
         self.functions["RunSchedules"] = create_edge_schedules(route_functions)
         migrated = federated.migration.run_after(self, self.functions.values(), api, site)
+        runs = FederationMetrics(
+            namespace=federated.stack_name,
+            functions={},
+            state_machine_arn=route_functions.machines["FederatedTraining"][0],
+        )
+        self.alarms = self._create_alarms(runs, settings.alarms, operator)
         # `Setup` has the custom resources that fill the deployment and invite its operator during `cdk deploy`.
         if setup_files is not None or operator is not None:
             setup = Setup(
@@ -254,6 +267,17 @@ class EdgeStack(Stack):
         )
         if site.distribution is not None:
             self._add_outputs({"DistributionId": site.distribution.distribution_id})
+
+    def _create_alarms(self, runs: FederationMetrics, settings: AlarmSettings, operator: str | None) -> Alarms:
+        """Create the alarms that every deployment has, and the topic of all alarms."""
+        api = ApiMetrics(
+            namespace=self.stack_name,
+            functions={name: MonitoredFunction.of(self.functions[name]) for name in TICKS},
+            api_id=self.api.api.api_id,
+            stage=self.api.stage.stage_name,
+        )
+        topic = provide_alarm_topic(self, settings, operator)
+        return Alarms(self, "Alarms", specs=define_basic_alarms(runs, api), topic=topic)
 
     def _make_start_command(self, state_machine_arn: str) -> str:
         """Return the command of AWS's command line that starts a short run on the sample digits."""

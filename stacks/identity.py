@@ -16,6 +16,7 @@ from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
 from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES
@@ -121,6 +122,8 @@ class IdentityStack(Stack):
                 email_subject="Reset your password for Edgetrain",
                 email_body="Your code is {####}. If you have not asked for a new password, ignore this mail.",
             ),
+            # The web app has no address yet. `OperatorInvitation` adds it before it has a mail sent.
+            user_invitation=cognito.UserInvitationConfig(email_subject=SUBJECT, email_body=TEMPLATE),
             account_recovery=cognito.AccountRecovery.EMAIL_ONLY,
             password_policy=cognito.PasswordPolicy(
                 min_length=12,

@@ -20,6 +20,7 @@ from edgetrain.clients.site.policy_file import POLICY_FILE, policy_of, read_poli
 from edgetrain.contracts import SitePolicy
 from edgetrain.deployment.constructs.least_privilege_function import to_lambda_architecture
 from edgetrain.deployment.constructs.targets import TARGET_KEY
+from edgetrain.deployment.naming import DEPLOYMENT_TAG
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import SiteInvalid
 
@@ -99,6 +100,7 @@ class SiteStack(Stack):
         super().__init__(
             scope, construct_id, description="Edgetrain: a site, which trains on data that stay in this account"
         )
+        self.add_stack_tag(DEPLOYMENT_TAG, construct_id)
         # `Site` is a public construct, which reads its target from the context.
         self.node.set_context(TARGET_KEY, target.name)
         # `as_deployed` is the policy as JSON, without defaults and without the local path of the invitation.

@@ -63,6 +63,7 @@ KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
         ),
         "PublishModelPublished": Kind("Count", "Published versions."),
         "FailRunFailed": Kind("Count", "Failed runs.", by_reason=True),
+        "FailRunRefused": Kind("Count", "Those of them that were refused at their start, and so raise no alarm."),
         "RegisterModelRegistered": Kind("Count", "Versions from central training."),
         "PromoteModelPromoted": Kind("Count", "Versions that were promoted after a central training."),
         "RejectModelRejected": Kind(

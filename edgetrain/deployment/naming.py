@@ -21,6 +21,9 @@ PREFIX_VARIABLE: Final = "EDGETRAIN_PREFIX"
 #: A valid prefix, which may be empty. It has the characters that CloudFormation allows at the start of a stack's name,
 #: and is short because resource names begin with the stack's name.
 PREFIX: Final = re.compile(r"(?:[A-Za-z][A-Za-z0-9-]{0,11})?")
+#: The tag by which costs are attributed. Its value is what the names of a deployment's stacks begin with, such as
+#: `BlueEdgetrain`, or the name of a site's stack.
+DEPLOYMENT_TAG: Final = "edgetrain:deployment"
 #: Begins the names of the outputs that `edgetrain.cdk.FederatedTraining` adds to a user's own stack, which may have
 #: other outputs too.
 OUTPUT_PREFIX: Final = "Edgetrain"

@@ -31,6 +31,8 @@ from localcloud.wsgi import Application, Reply, Request, call
 SYSTEM_SCOPES: Final = frozenset({"openid", "email", "phone", "profile", OWN_ACCOUNT})
 #: Pool settings that an update cannot change. moto's update resets them.
 UNCHANGEABLE: Final = ("UsernameAttributes", "AliasAttributes", "UsernameConfiguration")
+#: The former name of a password policy's `TemporaryPasswordValidityDays`.
+OLD_VALIDITY: Final = "UnusedAccountValidityDays"
 #: An authentication flow of the API -> the settings of a client, of which any one allows it.
 AUTH_FLOWS: Final = {
     "USER_PASSWORD_AUTH": {"ALLOW_USER_PASSWORD_AUTH", "USER_PASSWORD_AUTH"},
@@ -67,6 +69,8 @@ class UserPools:
         # Operation -> the check that runs before moto, and raises `Refused` for an invalid request.
         self._before: dict[str, Callable[[dict[str, Any]], None]] = {
             "DeleteUserPool": _check_deletion,
+            "CreateUserPool": _check_validity,
+            "UpdateUserPool": _check_validity,
             "CreateUserPoolDomain": _check_domain,
             "CreateUserPoolClient": _check_new_client,
             "UpdateUserPoolClient": _check_client_update,
@@ -123,6 +127,8 @@ class UserPools:
             return _hide_unknown_user(operation, body, reply)
         if operation in ("AdminGetUser", "GetUser"):
             return _without_unset_factors(reply)
+        if operation == "DescribeUserPool":
+            return _with_old_validity(reply)
         if operation == "CreateUserPool":
             # Create the signing key now, so that it is saved with the pool.
             # A key created by the first token would not be.
@@ -168,6 +174,25 @@ def _check_deletion(body: dict[str, Any]) -> None:
             "InvalidParameterException",
             "User pool cannot be deleted. It has a domain configured that should be deleted first.",
         )
+
+
+def _check_validity(body: dict[str, Any]) -> None:
+    """Refuse both ways to say how long a temporary password is valid in one request."""
+    policy = body.get("Policies", {}).get("PasswordPolicy", {})
+    if "TemporaryPasswordValidityDays" in policy and body.get("AdminCreateUserConfig", {}).get(OLD_VALIDITY):
+        raise Refused(
+            "InvalidParameterException",
+            f"Please use TemporaryPasswordValidityDays in PasswordPolicy instead of {OLD_VALIDITY}",
+        )
+
+
+def _with_old_validity(reply: Reply) -> Reply:
+    """Describe a pool's validity of temporary passwords under its former name, too, as Cognito does."""
+    described = json.loads(b"".join(reply.body))
+    pool = described["UserPool"]
+    days = pool.get("Policies", {}).get("PasswordPolicy", {}).get("TemporaryPasswordValidityDays", 7)
+    pool.setdefault("AdminCreateUserConfig", {}).setdefault(OLD_VALIDITY, days)
+    return reply_with(described)
 
 
 def _check_domain(body: dict[str, Any]) -> None:

@@ -1,7 +1,11 @@
 """The alarms: the metric of each, its threshold, and the section of the runbook with the response.
 
-`watched` has the metrics of three stacks: `federation` those of federated runs, `central` those of central trainings,
-and `api` those of the stack Edge. It also has those of each task's own endpoint, and of the endpoint that tasks share.
+The stack Edge has the *basic* alarms, so every deployment has them. They use five of the ten metrics that CloudWatch
+watches for free. The stack Observability has all others. There, `watched` has the metrics of three stacks: `federation`
+those of federated runs, `central` those of central trainings, and `api` those of the stack Edge. It also has those of
+each task's own endpoint, and of the endpoint that tasks share.
+
+A *tick* is a function that a rule calls each minute.
 A *period* is five minutes (`PERIOD`), unless the metric has another.
 """
 
@@ -22,6 +26,7 @@ from stacks.constructs.metrics import (
     ApiMetrics,
     EndpointMetrics,
     FederationMetrics,
+    FunctionMetrics,
     MonitoredResources,
     WorkflowMetrics,
 )
@@ -34,9 +39,8 @@ REFUSED_PERIOD: Final = Duration.minutes(15)
 NEAR_TIMEOUT_PERCENT: Final = 90
 #: Failed invocations in one period. Single failures are retried.
 FUNCTION_ERRORS: Final = 3
-#: Functions of which a single failure is too many: nothing retries FailRun and FailTraining,
-#: and the caller of DetectObjects waits.
-NOT_RETRIED: Final = ("FailRun", "FailTraining", "DetectObjects")
+#: Functions of which a single failure is too many: nothing retries them.
+NOT_RETRIED: Final = ("FailRun", "FailTraining")
 #: 5xx responses in one period. A single one may come from an endpoint that has just started.
 SERVER_ERRORS: Final = 5
 #: Milliseconds. A serverless endpoint's first response after an idle hour takes some seconds.
@@ -68,35 +72,27 @@ class AlarmSpec:
     below: bool = False
     #: False if another alarm sends the mail for its cause.
     notifies: bool = True
+    #: True if the metric is written all the time, so that its end notifies, too.
+    expects_data: bool = False
 
 
 class Alarms(Construct):
-    """All alarms of the application. They notify `topic`, if there is one."""
+    """An alarm for each of `specs`, by name. They notify `topic`."""
 
     def __init__(
-        self, scope: Construct, construct_id: str, *, watched: MonitoredResources, topic: sns.ITopic | None
+        self, scope: Construct, construct_id: str, *, specs: Mapping[str, AlarmSpec], topic: sns.ITopic
     ) -> None:
         super().__init__(scope, construct_id)
-        specs = {
-            **_define_run_alarms(watched.federation),
-            **_define_training_alarms(watched.central),
-            **_define_function_alarms(watched),
-            **_define_api_alarms(watched.api),
-            **_define_fleet_alarms(watched.api),
-        }
-        for task, endpoint in watched.endpoints.items():
-            specs |= _define_endpoint_alarms(endpoint_id(task), f"the endpoint of {task}", endpoint)
-        if watched.shared_endpoint is not None:
-            specs |= _define_endpoint_alarms(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
+        self.topic = topic
         # The dashboard shows these.
-        self.all = [self._create_alarm(name, spec, topic) for name, spec in specs.items()]
+        self.all = [self._create_alarm(name, spec) for name, spec in specs.items()]
 
-    def _create_alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
-        """Create an alarm that notifies `topic`, and ignores missing data."""
+    def _create_alarm(self, name: str, spec: AlarmSpec) -> cloudwatch.Alarm:
         operators = cloudwatch.ComparisonOperator
         operator = (
             operators.LESS_THAN_OR_EQUAL_TO_THRESHOLD if spec.below else operators.GREATER_THAN_OR_EQUAL_TO_THRESHOLD
         )
+        treatments = cloudwatch.TreatMissingData
         alarm = cloudwatch.Alarm(
             self,
             name,
@@ -104,23 +100,70 @@ class Alarms(Construct):
             threshold=spec.threshold,
             comparison_operator=operator,
             evaluation_periods=spec.periods,
-            treat_missing_data=cloudwatch.TreatMissingData.NOT_BREACHING,
+            treat_missing_data=treatments.MISSING if spec.expects_data else treatments.NOT_BREACHING,
             alarm_description=f"Edgetrain: {spec.about}. What to do: {RUNBOOK}#{spec.section}",
         )
-        if topic is not None and spec.notifies:
-            alarm.add_alarm_action(actions.SnsAction(topic))
+        notify = actions.SnsAction(self.topic)
+        if spec.notifies:
+            alarm.add_alarm_action(notify)
+        # An alarm begins in the state INSUFFICIENT_DATA, and only a change of its state notifies. So it is silent until
+        # the first data have come. If missing data counted as breaching, it would ring as soon as it is created.
+        if spec.expects_data:
+            alarm.add_insufficient_data_action(notify)
         return alarm
 
 
-def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the alarms, by name, for a failed run, a nearly missed quorum, and many refused updates."""
+def define_basic_alarms(federation: FederationMetrics, api: ApiMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarms, by name, for a failed run, the API's errors, and each tick of the stack Edge that is stuck."""
     return {
         "RunFailed": AlarmSpec(
-            metric=federation.get_execution_metric("ExecutionsFailed"),
+            metric=federation.build_failed_runs(),
             threshold=1,
             about="a run failed",
             section="a-run-failed",
         ),
+        # A failure of any route's function counts here.
+        "ApiServerErrors": AlarmSpec(
+            metric=api.get_gateway_metric("5xx", "Sum"),
+            threshold=SERVER_ERRORS,
+            about=f"the API returned 5xx {SERVER_ERRORS} times or more within five minutes",
+            section="the-api-answers-with-server-errors",
+        ),
+        **{f"{name}Stuck": _define_tick_alarm(api, name) for name in TICKS},
+    }
+
+
+def define_further_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSpec]:
+    """Return all alarms but the basic ones, by name."""
+    specs = {
+        **_define_run_alarms(watched.federation),
+        **_define_training_alarms(watched.central),
+        **_define_function_alarms(watched),
+        **_define_latency_alarms(watched.api),
+        **_define_fleet_alarms(watched.api),
+    }
+    for task, endpoint in watched.endpoints.items():
+        specs |= _define_endpoint_alarms(endpoint_id(task), f"the endpoint of {task}", endpoint)
+    if watched.shared_endpoint is not None:
+        specs |= _define_endpoint_alarms(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
+    return specs
+
+
+def _define_tick_alarm(stack: FunctionMetrics, name: str) -> AlarmSpec:
+    """Return the alarm for a tick that keeps failing, or no longer runs."""
+    return AlarmSpec(
+        # Lambda writes 0 for a call that succeeds, so the metric is missing only if there was no call.
+        metric=stack.get_lambda_metric(name, "Errors", "Sum"),
+        threshold=FUNCTION_ERRORS,
+        expects_data=True,
+        about=f"{name}, which has to run each minute, keeps failing or is no longer called",
+        section="a-tick-is-stuck",
+    )
+
+
+def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarms, by name, for a nearly missed quorum, and for many refused updates."""
+    return {
         "QuorumNearlyMissed": AlarmSpec(
             # This is the number of accepted updates beyond the quorum, the fewest that a round needs.
             metric=federation.get_state_metric("SealRoundSpare", statistic="Minimum"),
@@ -139,14 +182,15 @@ def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]
 
 
 def _define_training_alarms(central: WorkflowMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the alarm, by name, for a failed central training."""
+    """Return the alarms, by name, for a failed central training, and for the tick that starts trainings."""
     return {
         "TrainingFailed": AlarmSpec(
             metric=central.get_execution_metric("ExecutionsFailed"),
             threshold=1,
             about="a central training failed",
             section="a-training-failed",
-        )
+        ),
+        "CentralRunSchedulesStuck": _define_tick_alarm(central, "RunSchedules"),
     }
 
 
@@ -154,19 +198,11 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     """Return the alarms, by name, for Lambda functions that come near their timeout, are throttled, or fail."""
     federation = watched.federation
     central = watched.central
-    api = watched.api
-    # A *tick* is a function that a rule calls each minute. The stacks Central and Edge both have the tick RunSchedules,
-    # so the alarm of the central one gets a prefix.
     errors = {
-        f"{prefix}{state}" if state in TICKS else state: workflow.get_lambda_metric(state, "Errors", "Sum")
-        for prefix, workflow in (("", federation), ("Central", central))
+        state: workflow.get_lambda_metric(state, "Errors", "Sum")
+        for workflow in (federation, central)
         for state in workflow.functions
-    }
-    # Of the stack Edge, only these get their own alarm. The other routes' failures count as the API's 5xx.
-    errors |= {
-        name: api.get_lambda_metric(name, "Errors", "Sum")
-        for name in api.functions
-        if name in ("DetectObjects", *TICKS)
+        if state not in TICKS
     }
     return {
         **{
@@ -200,18 +236,9 @@ def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSp
     }
 
 
-def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
-    """Return the API's alarms.
-
-    Among the routes, only DetectObjects has a separate alarm. A failure of any other counts here, as a 5xx response.
-    """
+def _define_latency_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarm, by name, for a slow API."""
     return {
-        "ApiServerErrors": AlarmSpec(
-            metric=api.get_gateway_metric("5xx", "Sum"),
-            threshold=SERVER_ERRORS,
-            about=f"the API returned 5xx {SERVER_ERRORS} times or more within five minutes",
-            section="the-api-answers-with-server-errors",
-        ),
         "ApiLatency": AlarmSpec(
             metric=api.get_gateway_metric("Latency", "p99"),
             threshold=SLOW_MS,

@@ -60,7 +60,7 @@ def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     # The quorum is the least number of updates that a round needs. The value is negative if a round has missed it.
     spare = federation.get_state_metric("SealRoundSpare", statistic="Minimum", label="updates beyond the quorum")
     return _build_row(
-        _build_graph("Runs", ended),
+        _build_graph("Runs", [*ended, federation.get_state_metric("FailRunRefused", label="refused at the start")]),
         _build_graph("Seconds of a round", seconds),
         _build_graph("Spare updates (0: exactly the quorum)", [spare]),
         _build_graph("Runs that failed, by error", [federation.by_reason("FailRunFailed")]),

@@ -1,7 +1,7 @@
 """The CloudWatch metrics that the alarms and the dashboard use.
 
 Some are AWS's own. The functions write the others, which `edgetrain.common.telemetry` lists. The classes here only
-describe metrics, and create no resources. `stacks/observability.py` fills them with a deployment's names.
+describe metrics, and create no resources. The stacks Edge and Observability fill them with names.
 
 `alarms.py` and `dashboard.py` get the result as `MonitoredResources`. A function is known here by the name of its state
 or route, such as `CloseRound`. Its *custom* metrics begin with that name, as `CloseRoundRefused` does, and have its
@@ -11,14 +11,14 @@ functions that run each minute.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Self
 
 from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 
 from edgetrain import limits
 from edgetrain.common.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
-from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction, to_folder_name
 from edgetrain.deployment.constructs.served_endpoint import VARIANT
 
 PERIOD: Final = Duration.minutes(5)
@@ -31,6 +31,11 @@ class MonitoredFunction:
 
     name: str
     timeout_seconds: float
+
+    @classmethod
+    def of(cls, function: LeastPrivilegeFunction, name: str | None = None) -> Self:
+        """Describe a function. Another stack than its own has to give the `name` that it has looked up."""
+        return cls(name=name or function.function.function_name, timeout_seconds=function.timeout.to_seconds())
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -162,6 +167,21 @@ class WorkflowMetrics(FunctionMetrics):
 @dataclass(frozen=True, kw_only=True)
 class FederationMetrics(WorkflowMetrics):
     """The metrics of the state machine `FederatedTraining`."""
+
+    def build_failed_runs(self) -> cloudwatch.MathExpression:
+        """Return the number of failed executions, without those whose request was refused.
+
+        The failures are Step Functions' own count, because some never reach FailRun. A stopped run is not among them.
+        """
+        return cloudwatch.MathExpression(
+            expression="failed - FILL(refused, 0)",
+            label="failed runs",
+            period=PERIOD,
+            using_metrics={
+                "failed": self.get_execution_metric("ExecutionsFailed"),
+                "refused": self._get_custom_metric("FailRunRefused", "FailRun", "Sum", None),
+            },
+        )
 
     def build_refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
         """Return the percentage of refused updates among the refused and the counted ones of closed rounds.

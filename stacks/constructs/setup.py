@@ -66,6 +66,7 @@ SITE_ACTIONS: Final = ("s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:Ge
 INVITATION_ACTIONS: Final = (
     *("cognito-idp:ListUsers", "cognito-idp:ListUserPoolClients", "cognito-idp:AdminGetUser"),
     *("cognito-idp:AdminCreateUser", "cognito-idp:AdminAddUserToGroup"),
+    *("cognito-idp:DescribeUserPool", "cognito-idp:UpdateUserPool"),
 )
 
 
@@ -137,7 +138,8 @@ class Setup(Construct):
             layers=layers.plain,
             access=access,
             storage=storage,
-            environment={},
+            # As a property, a new URL would update `Operator`, and so bring back an operator who was removed.
+            environment={} if operator is None else {"WEB_URL": site.url},
             memory_mb=limits.LAMBDA_VCPU_MB,
             timeout=TIMEOUT,
             lambdas=lambdas,

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, SCOPES
@@ -25,7 +26,10 @@ def one(assembly: Assembly, stack: str, kind: str) -> dict[str, Any]:
 def test_people_are_invited_and_kept(aws: Assembly) -> None:
     pool = one(aws, IDENTITY, "AWS::Cognito::UserPool")
     properties = pool["Properties"]
-    assert properties["AdminCreateUserConfig"] == {"AllowAdminCreateUserOnly": True}
+    assert properties["AdminCreateUserConfig"] == {
+        "AllowAdminCreateUserOnly": True,
+        "InviteMessageTemplate": {"EmailSubject": SUBJECT, "EmailMessage": TEMPLATE},
+    }
     assert properties["DeletionProtection"] == "ACTIVE"
     assert pool["DeletionPolicy"] == pool["UpdateReplacePolicy"] == "Retain"
     assert properties["AliasAttributes"] == ["email"]

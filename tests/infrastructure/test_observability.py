@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from edgetrain.common.telemetry import COLD_START, KINDS
 from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
+from edgetrain.sdk.cloud.deployed_settings import find_settings
 from stacks.project import PROJECT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES
@@ -25,9 +27,9 @@ OTHERS = {"logs-metrics-and-traces", "delete-what-is-old", "back-up-and-restore"
 ALARM = "AWS::CloudWatch::Alarm"
 #: Tasks that have an endpoint.
 SERVED = ("Objects", "Detection")
+STUCK = ("WatchFleetStuck", "RunSchedulesStuck", "CentralRunSchedulesStuck")
 #: Alarm -> metric, statistic, threshold. Alarms with several metrics follow below.
 WATCHED = {
-    "RunFailed": ("AWS/States ExecutionsFailed", "Sum", 1),
     "TrainingFailed": ("AWS/States ExecutionsFailed", "Sum", 1),
     "QuorumNearlyMissed": (f"{FEDERATED} SealRoundSpare", "Minimum", 0),
     "FunctionsThrottled": ("AWS/Lambda Throttles", "Sum", 1),
@@ -36,13 +38,9 @@ WATCHED = {
         f"{state}Errors": ("AWS/Lambda Errors", "Sum", 1 if state == "FailTraining" else 3)
         for state in CENTRAL_FUNCTIONS
     },
-    "DetectObjectsErrors": ("AWS/Lambda Errors", "Sum", 1),
     "ApiServerErrors": ("AWS/ApiGateway 5xx", "Sum", 5),
     "ApiLatency": ("AWS/ApiGateway Latency", "p99", 10_000),
-    **{
-        f"{tick}Errors": ("AWS/Lambda Errors", "Sum", 3)
-        for tick in ("WatchFleet", "RunSchedules", "CentralRunSchedules")
-    },
+    **dict.fromkeys(STUCK, ("AWS/Lambda Errors", "Sum", 3)),
     "ModelNeedsAttention": (f"{EDGE} WatchFleetAlarming", "Maximum", 1),
     "NewFinding": (f"{EDGE} WatchFleetNewFindings", "Maximum", 1),
     "RolloutStalled": (f"{EDGE} AddDeviceReportStalled", "Average", 5),
@@ -68,6 +66,7 @@ def expressions(assembly: Assembly) -> dict[str, str]:
         return f"100 * MAX([{', '.join(parts[first : first + 10])}])"
 
     return {
+        "RunFailed": "failed - FILL(refused, 0)",
         "UpdatesRefused": "100 * FILL(refused, 0) / (FILL(refused, 0) + updates)",
         "DurationNearLimit": longest(FEDERATED, FUNCTIONS),
         "DurationNearLimit1": longest(FEDERATED, FUNCTIONS, 10),
@@ -76,9 +75,10 @@ def expressions(assembly: Assembly) -> dict[str, str]:
     }
 
 
-def alarms_of(assembly: Assembly) -> dict[str, dict[str, Any]]:
-    found = assembly.resources(OBSERVABILITY, ALARM)
-    return {name.removeprefix("Alarms"): alarm["Properties"] for name, alarm in found.items()}
+def alarms_of(assembly: Assembly, stacks: Iterable[str] = (EDGE, OBSERVABILITY)) -> dict[str, dict[str, Any]]:
+    found = [pair for stack in stacks for pair in assembly.resources(stack, ALARM).items()]
+    assert len(dict(found)) == len(found), "an alarm exists once"
+    return {name.removeprefix("Alarms"): alarm["Properties"] for name, alarm in found}
 
 
 def body_of(assembly: Assembly) -> dict[str, Any]:
@@ -118,25 +118,49 @@ def test_what_is_watched_of_several_metrics(aws: Assembly) -> None:
 
 def test_an_alarm_uses_the_metric_in_its_name(aws: Assembly) -> None:
     for name, alarm in alarms_of(aws).items():
-        assert alarm["TreatMissingData"] == "notBreaching"
-        assert "AlarmActions" not in alarm
+        assert alarm["TreatMissingData"] == ("missing" if name in STUCK else "notBreaching")
         operators = {"QuorumNearlyMissed": "LessThanOrEqualToThreshold"}
         assert alarm["ComparisonOperator"] == operators.get(name, "GreaterThanOrEqualToThreshold")
         of = {dimension["Name"]: text(dimension["Value"]) for dimension in alarm.get("Dimensions", [])}
-        if name.removesuffix("Errors") in [*FUNCTIONS, *CENTRAL_FUNCTIONS, "DetectObjects"]:
+        if name.removesuffix("Errors") in [*FUNCTIONS, *CENTRAL_FUNCTIONS]:
             assert of == {"FunctionName": f"${{{name.removesuffix('Errors')}Function}}"}
         elif name.startswith("Api"):
             assert of == {"ApiId": "${HttpApi}", "Stage": "api"}
         elif (task := name.partition("Endpoint")[0]) in (*SERVED, "Shared"):
             assert of == {"EndpointName": f"${{{task}ServerlessEndpoint.EndpointName}}", "VariantName": "AllTraffic"}
-        elif name == "RunFailed":
-            assert of == {"StateMachineArn": "${TrainingFederatedTraining}"}
+        elif name in STUCK:
+            assert of == {"FunctionName": f"${{{name.removeprefix('Central').removesuffix('Stuck')}Function}}"}
         elif name == "TrainingFailed":
             assert of == {"StateMachineArn": "${TrainingCentralTraining}"}
         elif name == "QuorumNearlyMissed":
             assert of == {"service": "seal_round"}
         elif name == "ModelNeedsAttention":
             assert of == {"service": "watch_fleet"}
+
+
+def test_the_main_stack_has_the_basic_alarms_and_two_deployments_fit_the_free_tier(aws: Assembly) -> None:
+    basic = alarms_of(aws, [EDGE])
+    assert set(basic) == {"RunFailed", "ApiServerErrors", "WatchFleetStuck", "RunSchedulesStuck"}
+    billed = [one for alarm in basic.values() for one in alarm.get("Metrics", [alarm]) if "Expression" not in one]
+    assert len(billed) == 5
+
+
+def test_a_run_that_is_refused_or_stopped_raises_no_alarm(aws: Assembly) -> None:
+    alarm = alarms_of(aws)["RunFailed"]
+    metrics = {one["Id"]: one["MetricStat"]["Metric"] for one in alarm["Metrics"][1:]}
+    assert alarm["Threshold"] == 1
+    assert (metrics["failed"]["Namespace"], metrics["failed"]["MetricName"]) == ("AWS/States", "ExecutionsFailed")
+    assert [text(one["Value"]) for one in metrics["failed"]["Dimensions"]] == ["${TrainingFederatedTraining}"]
+    assert metrics["refused"] == {
+        "Namespace": FEDERATED,
+        "MetricName": "FailRunRefused",
+        "Dimensions": [{"Name": "service", "Value": "fail_run"}],
+    }
+
+
+def test_only_a_tick_notifies_when_its_data_end(aws: Assembly) -> None:
+    for name, alarm in alarms_of(aws).items():
+        assert alarm.get("InsufficientDataActions") == (alarm["AlarmActions"] if name in STUCK else None)
 
 
 def test_both_causes_of_a_halt_raise_its_alarm(aws: Assembly) -> None:
@@ -218,19 +242,33 @@ def test_it_reads_other_stacks_weakly(aws: Assembly) -> None:
 
 @pytest.fixture(scope="module")
 def with_address(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("with_address"), alarm_email="alarms@example.org")
+    return synthesise(
+        aws_target("x86_64"),
+        tmp_path_factory.mktemp("with_address"),
+        alarm_email="alarms@example.org",
+        operator="ada@example.org",
+    )
 
 
 def test_an_address_subscribes_to_all_alarms(with_address: Assembly) -> None:
     alarms = dict(alarms_of(with_address))
     assert "AlarmActions" not in alarms.pop("ModelNeedsAttention"), "NewFinding sends the mail for each finding"
-    assert {str(alarm["AlarmActions"]) for alarm in alarms.values()} == {
-        str([{"Ref": next(iter(raw(with_address, "AWS::SNS::Topic")))}])
-    }
-    (subscription,) = with_address.resources(OBSERVABILITY, "AWS::SNS::Subscription").values()
+    assert {text(action) for alarm in alarms.values() for action in alarm["AlarmActions"]} == {"${AlarmTopic}"}
+    assert not with_address.resources(OBSERVABILITY, "AWS::SNS::Topic")
+    (subscription,) = with_address.resources(EDGE, "AWS::SNS::Subscription").values()
+    assert text(subscription["Properties"]["TopicArn"]) == "${AlarmTopic}"
     assert subscription["Properties"]["Protocol"] == "email"
     assert subscription["Properties"]["Endpoint"] == "alarms@example.org"
-    assert set(with_address.template(OBSERVABILITY)["Outputs"]) == {"Dashboard", "AlarmTopicArn", "NextStep"}
+    assert set(with_address.template(OBSERVABILITY)["Outputs"]) == {"Dashboard", "NextStep"}
+
+
+def test_by_default_the_operator_subscribes(aws: Assembly, with_address: Assembly, tmp_path: Path) -> None:
+    assembly = synthesise(aws_target("x86_64"), tmp_path, operator="ada@example.org")
+    subscriptions = raw(assembly, "AWS::SNS::Subscription")
+    assert [one["Properties"]["Endpoint"] for one in subscriptions.values()] == ["ada@example.org"]
+    assert subscriptions.keys() == raw(with_address, "AWS::SNS::Subscription").keys()
+    assert find_settings({EDGE: assembly.raw_template(EDGE)}) == {}, "so that the alarms follow the next operator"
+    assert not raw(aws, "AWS::SNS::Subscription")
 
 
 def test_alarms_may_publish_to_the_topic(with_address: Assembly) -> None:
@@ -249,14 +287,13 @@ def test_alarms_may_publish_to_the_topic(with_address: Assembly) -> None:
 
 def raw(assembly: Assembly, kind: str) -> dict[str, Any]:
     return {
-        name: resource
-        for name, resource in assembly.template(OBSERVABILITY)["Resources"].items()
-        if resource["Type"] == kind
+        name: resource for name, resource in assembly.template(EDGE)["Resources"].items() if resource["Type"] == kind
     }
 
 
 def test_an_existing_topic_gets_the_alarms(aws: Assembly, settled: Assembly) -> None:
     assert alarms_of(settled).keys() == alarms_of(aws).keys()
+    assert not raw(settled, "AWS::SNS::Topic")
     for name, alarm in alarms_of(settled).items():
         assert alarm.get("AlarmActions") == (None if name == "ModelNeedsAttention" else [TOPIC])
 
@@ -273,7 +310,7 @@ def test_an_existing_topic_gets_the_alarms(aws: Assembly, settled: Assembly) -> 
 def test_a_setting_that_cannot_be_is_one_sentence(context: dict[str, str], sentence: str) -> None:
     from aws_cdk import App
 
-    from stacks.observability import ObservabilitySettings
+    from stacks.constructs.alarm_topic import AlarmSettings
 
     with pytest.raises(UsageError, match=sentence):
-        ObservabilitySettings.of(App(context=context).node)
+        AlarmSettings.of(App(context=context).node)

@@ -12,8 +12,9 @@ from edgetrain.errors import UsageError
 from stacks.application import make_app, read_stack_prefix
 from stacks.checks import check_assembly
 from tests.helpers.templates.assemblies import synthesise
-from tests.helpers.templates.reading import STACKS, Assembly
+from tests.helpers.templates.reading import STACKS, Assembly, read_tags
 
+TAG = "edgetrain:deployment"
 LONGEST = "Blue-Green-2"
 #: Names that the CDK derives from the stack's name: those of a distribution's origins,
 #: and of the permissions of an authoriser and a rule.
@@ -38,6 +39,8 @@ def test_the_stacks_are_called_otherwise_and_nothing_else(aws: Assembly, tmp_pat
         for resource in (*one["Resources"].values(), *other["Resources"].values()):
             resource.get("DependsOn", []).sort()  # the CDK has sorted them with the prefix
         assert one == other
+    assert read_tags(prefixed) == {LONGEST + stack: {TAG: f"{LONGEST}Edgetrain"} for stack in STACKS}
+    assert read_tags(aws) == {stack: {TAG: "Edgetrain"} for stack in STACKS}
     check_assembly(prefixed.folder)  # names that are derived from a stack's name are still short enough
 
 

@@ -37,7 +37,7 @@ def deploy(
         typer.Argument(
             metavar="[STACK]...",
             help=(
-                "Add `EdgetrainCentral` (central training) or `EdgetrainObservability` (alarms). "
+                "Add `EdgetrainCentral` (central training) or `EdgetrainObservability` (more alarms). "
                 "Deployed stacks are always updated."
             ),
             show_default=False,
@@ -112,7 +112,12 @@ def deploy(
     with locked(folder / "app.py", partial(console.note, "waiting for another deployment from this machine")):
         last = read_settings(connection, prefix_of())
         plan = make_plan(
-            *read_stacks(connection), last, added=stacks or (), given=written | typed, reset=reset_settings
+            *read_stacks(connection),
+            last,
+            added=stacks or (),
+            given=written | typed,
+            reset=reset_settings,
+            operator=operator,
         )
         plan = keep_old_versions(connection, plan)
         setup_options = _list_setup_options(plan, operator, typed_coco)
@@ -230,6 +235,7 @@ def _confirm(connection: "Connection", plan: "Plan", upgrade: str | None, *, yes
         "Deploy to" if plan.is_new else "Update in": place,
         "Stacks": ", ".join(prefix_of() + stack for stack in plan.stacks) + ", with dependencies and IAM roles",
         "Settings": plan.describe_settings(),
+        "Alarms": plan.describe_alarms(),
         "Idle price": price,
     }
     if upgrade is not None:

@@ -16,14 +16,16 @@ from edgetrain.cli.doctor.bootstrap import QUALIFIER_KEY
 from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS, list_served_tasks
 from edgetrain.deployment.naming import PREFIX_VARIABLE, SETTING_OUTPUT, SITE_STACK, prefix_of
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.deployed_settings import ALARMS, PROTECTIVE, choose_kept
+from edgetrain.sdk.cloud.deployed_settings import ALARMS, DESTINATIONS, PROTECTIVE, choose_kept
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER, parse_endpoints
 
 CENTRAL: Final = "EdgetrainCentral"
 #: The stacks that can be named -> their dollars a month while nothing runs (docs/deploying.md#while-nothing-runs).
-IDLE_DOLLARS: Final = {MAIN_STACK: 2.15, CENTRAL: 0.07, ALARMS: 6}
+IDLE_DOLLARS: Final = {MAIN_STACK: 2.65, CENTRAL: 0.07, ALARMS: 6}
 #: The monthly price of a KMS key.
 KEY_DOLLARS: Final = 1
+#: The settings that say whom alarms notify. The first one that has a value decides.
+RECIPIENTS: Final = (*DESTINATIONS, "operator")
 #: Settings that each add instances, which are billed by the hour.
 WITH_INSTANCES: Final = ("instance_type", "shared_instance_type", "notebook_instance_type")
 
@@ -91,6 +93,15 @@ class Plan:
             price += f", plus every hour of the instances ({', '.join(instances)})"
         return price
 
+    def describe_alarms(self) -> str:
+        """Return whom the alarms will notify."""
+        recipient = next(filter(None, map(self.settings.get, RECIPIENTS)), None)
+        if recipient is None:
+            return "notify nobody, until you add -c alarm_email=ADDRESS"
+        if "@" in recipient:
+            return f"notify {recipient}, once the subscription in the mail of AWS Notifications is confirmed"
+        return f"notify {recipient}"
+
     def describe_settings(self) -> str:
         """Return the settings in one line. Those that change have their last value, too."""
         parts = []
@@ -128,6 +139,7 @@ def make_plan(
     added: Sequence[str],
     given: Mapping[str, str],
     reset: bool,
+    operator: str | None = None,
 ) -> Plan:
     """Plan to deploy the main stack, those that are deployed already, and the added ones.
 
@@ -138,6 +150,7 @@ def make_plan(
         added: The stacks that the user has named.
         given: The settings from cdk.json and `-c`, which replace the last ones.
         reset: Keep only the protective ones of the last settings.
+        operator: The name or e-mail address of `--operator`. An address gets the alarms, if no setting says who does.
 
     Raises:
         UsageError: a stack is unknown, the last settings are unknown, or a setting belongs to another kind of
@@ -154,6 +167,8 @@ def make_plan(
     settings = {**choose_kept(last, given, PROTECTIVE if reset else None), **given}
     if "endpoints" not in settings and "serve" not in settings:
         settings |= _keep_endpoints(outputs)
+    if operator is not None and "@" in operator and settings.keys().isdisjoint(RECIPIENTS):
+        settings["alarm_email"] = operator
     _refuse_other_deployments(settings)
     return Plan(stacks=stacks, settings=settings, last_settings=last, is_new=is_new)
 

@@ -11,6 +11,7 @@ temporary fault into Edgetrain's; its argument names the resource in their messa
 
 import io
 import logging
+import os
 import zipfile
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -185,7 +186,7 @@ class SetupResource:
 def invite_operator(properties: Mapping[str, Any], clients: Clients, attempts: Attempts, command: str) -> str:
     """Do the work of `Operator`, and return the result. `command` is the remedy for a failure."""
     address = properties["address"]
-    invitation = OperatorInvitation(clients("cognito-idp"), properties["user_pool"], address)
+    invitation = OperatorInvitation(clients("cognito-idp"), properties["user_pool"], address, os.environ["WEB_URL"])
 
     def send() -> None:
         with translated("the user pool"):

@@ -41,6 +41,8 @@ TRACES: Final = (
     ("api_rollouts", MAIN_STACK, r'"API_ROLLOUTS": "no"', "no"),
     ("alarm_email", ALARMS, r'"Endpoint": "([^"]+)", "Protocol": "email"', r"\1"),
     ("alarm_topic_arn", ALARMS, r'"AlarmActions": \["(arn:[^"]+)"', r"\1"),
+    ("alarm_email", MAIN_STACK, r'"alarm_email": "([^"]+)"', r"\1"),
+    ("alarm_topic_arn", MAIN_STACK, r'"AlarmActions": \["(arn:[^"]+)"', r"\1"),
 )
 PROTECTIVE: Final = frozenset({"recovery_days", *(name for name, *_ in TRACES)})
 
@@ -79,6 +81,9 @@ def find_settings(templates: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
     # A keeper's stack outlives its use, and then says nothing about the deployment.
     if not _has_own_keeper(recorded):
         texts.pop(MASK_KEEPER, None)
+    # Where the main stack has alarms, it alone decides their destination.
+    if "AWS::CloudWatch::Alarm" in texts.get(MAIN_STACK, ""):
+        texts.pop(ALARMS, None)
     traced = {
         name: match.expand(value)
         for name, stack, pattern, value in TRACES

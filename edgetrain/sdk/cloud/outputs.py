@@ -52,7 +52,7 @@ STACKS = (
 #: endpoints, the API and the web app.
 MAIN_STACK = "EdgetrainEdge"
 #: Stacks that a first deployment leaves out -> what they add.
-LATER_STACKS = {"EdgetrainCentral": "central training", "EdgetrainObservability": "alarms and a dashboard"}
+LATER_STACKS = {"EdgetrainCentral": "central training", "EdgetrainObservability": "more alarms and a dashboard"}
 #: The stack of the mask keeper, which follows the user pool, unless the setting `mask_keeper` leaves it out.
 MASK_KEEPER = "EdgetrainMaskKeeper"
 #: The prefix of the outputs that the CDK adds for references between the stacks.

@@ -59,7 +59,7 @@ def set_up(connection: Connection, say: Say, operator: str | None = None, *, coc
         sign_in = connect_sign_in(connection)
         # Both branches only check the operator. The invitation is sent at the end.
         if "@" in operator:
-            invitation = OperatorInvitation(sign_in.idp, sign_in.pool_id, operator)
+            invitation = OperatorInvitation(sign_in.idp, sign_in.pool_id, operator, sign_in.web_url)
         else:
             users.check_person(sign_in, operator)
     finish_upgrade(connection, say)

@@ -12,7 +12,7 @@ A data set's *index* lists its files, and a task's *program* is its compiled mod
 
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final, Literal
@@ -62,6 +62,7 @@ class Platform:
         bucket_names: The names of the buckets `data` and `models`.
         trains_on_gpus: Whether the image supports GPUs.
         key_arn: The customer-managed key of those buckets, if there is one.
+        tags: The tags that each job gets besides its training's id.
     """
 
     image: str
@@ -70,6 +71,7 @@ class Platform:
     bucket_names: Mapping[str, str]
     trains_on_gpus: bool
     key_arn: str | None = None
+    tags: Mapping[str, str] = field(default_factory=dict)
 
 
 def start_training(
@@ -216,6 +218,7 @@ def job_request(
     stopping = {"MaxRuntimeInSeconds": job_seconds}
     if run_input.spot:  # it may wait for capacity for as long as it may train
         stopping["MaxWaitTimeInSeconds"] = job_seconds + run_input.max_seconds
+    tags = {"edgetrain:training": record.training_id, **platform.tags}
     return {
         "TrainingJobName": record.job_name,
         "AlgorithmSpecification": {
@@ -235,7 +238,7 @@ def job_request(
         },
         "StoppingCondition": stopping,
         "EnableManagedSpotTraining": run_input.spot,
-        "Tags": [{"Key": "edgetrain:training", "Value": record.training_id}],
+        "Tags": [{"Key": key, "Value": value} for key, value in tags.items()],
     }
 
 

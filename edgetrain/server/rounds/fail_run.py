@@ -6,13 +6,22 @@ the execution fails with the error and the cause that are returned here.
 """
 
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
+from edgetrain import errors
 from edgetrain.contracts import STARTED_BY, FailRunRequest, RunFailure, RunRow
-from edgetrain.errors import RunNotFound
 from edgetrain.ids import run_id_from
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.causes import failure_of
+
+#: The names of the errors with which StartRun refuses what a user has asked for.
+REFUSALS: Final = frozenset(
+    error.__name__
+    for error in (
+        *(errors.InvalidRunInput, errors.RunInputDiffers, errors.PrivacyBudgetSpent, errors.SpendingUnconfirmed),
+        *(errors.TaskNotFound, errors.TaskNotBuilt, errors.TaskChanged, errors.DataNotFound, errors.ModelNotFound),
+    )
+)
 
 
 def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
@@ -30,13 +39,17 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
             return row
         return row.model_copy(update={"status": "FAILED", "error": failure.error, "cause": failure.cause})
 
-    with suppress(RunNotFound):  # it failed before the run was created
-        stores.state_table.change_run(run_id, mark_failed)
+    has_begun = False
+    with suppress(errors.RunNotFound):  # it failed before the run was created
+        has_begun = stores.state_table.change_run(run_id, mark_failed).execution_arn == request.execution_arn
     # A long run continues in a nested execution, whose input has the field `STARTED_BY`. Its failure also fails the
     # execution that waits for it. Only that one adds the CloudWatch metric, so that the run is counted once.
     was_handed_over = isinstance(request.input, dict) and STARTED_BY in request.input
     if not was_handed_over:
         stores.measures.add("FailRunFailed", reason=failure.error)
+        # The alarm for failed runs subtracts these.
+        if not has_begun and failure.error in REFUSALS:
+            stores.measures.add("FailRunRefused")
     return failure
 
 

@@ -11,16 +11,18 @@ An *account* here is a user in the deployment's Cognito user pool, and the role 
 import hashlib
 import re
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from botocore.exceptions import ClientError
 
 from edgetrain.common.accounts import MAILBOX, TEMPORARY_PASSWORD_DAYS, new_password
+from edgetrain.common.invitation_mail import insert_page
 from edgetrain.contracts.scopes import OPERATORS
 from edgetrain.errors import UsageError, UserExists
 from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
+    from botocore.model import StructureShape
     from mypy_boto3_cognito_idp import CognitoIdentityProviderClient
     from mypy_boto3_cognito_idp.type_defs import AttributeTypeTypeDef, UserTypeTypeDef
 
@@ -39,12 +41,13 @@ def check_address(address: str) -> None:
 class OperatorInvitation:
     """The invitation of one address to a user pool."""
 
-    def __init__(self, idp: "CognitoIdentityProviderClient", pool_id: str, address: str) -> None:
-        """Raises `UsageError` if the address is invalid."""
+    def __init__(self, idp: "CognitoIdentityProviderClient", pool_id: str, address: str, web_url: str) -> None:
+        """Raises `UsageError` if the address is invalid. The mail links to `web_url`."""
         check_address(address)
         self._idp = idp
         self._pool_id = pool_id
         self._address = address.lower()
+        self._web_url = web_url
         #: Whether Cognito has mailed a password. It stays true if a later request fails and `send` is repeated.
         self.is_mailed = False
 
@@ -57,6 +60,7 @@ class OperatorInvitation:
         Raises:
             UserExists: other accounts have all names that the address could get.
         """
+        self._put_page_into_mail()
         person = self._find_person()
         name = self._create_person() if person is None else person["Username"]
         if person is not None and _has_expired(person):
@@ -69,6 +73,26 @@ class OperatorInvitation:
             )
             self.is_mailed = True
         self._idp.admin_add_user_to_group(UserPoolId=self._pool_id, Username=name, GroupName=OPERATORS)
+
+    def _put_page_into_mail(self) -> None:
+        """Add the web app's address to the pool's template, unless it is there.
+
+        CloudFormation removes it whenever it updates the pool, so this is done for each invitation (docs/adr/0011).
+        """
+        pool: dict[str, Any] = dict(self._idp.describe_user_pool(UserPoolId=self._pool_id)["UserPool"])
+        admin_settings = pool.get("AdminCreateUserConfig", {})
+        template = admin_settings.get("InviteMessageTemplate", {})
+        before = template.get("EmailMessage", "")
+        after = insert_page(before, self._web_url)
+        if after == before:
+            return
+        template["EmailMessage"] = after
+        # Cognito reports this former name of the password's validity, but refuses it in an update.
+        admin_settings.pop("UnusedAccountValidityDays", None)
+        # An update resets every setting that it is not given.
+        request = self._idp.meta.service_model.shape_for("UpdateUserPoolRequest")
+        settings = {name: pool[name] for name in cast("StructureShape", request).members if name in pool}
+        self._idp.update_user_pool(UserPoolId=self._pool_id, **settings)
 
     def _find_person(self) -> "UserTypeTypeDef | None":
         """Return the account that has this address, or None. An unverified address proves nothing, and is ignored."""

@@ -10,6 +10,8 @@ from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
+from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.scopes import SCOPES
 from edgetrain.sdk.users.sign_in import SignIn
 from localcloud.cognito import cognito_apis
@@ -22,6 +24,14 @@ URL = "http://127.0.0.1:4566"
 WEB = "http://127.0.0.1:4567"
 WEB_CLIENT = "web-client"
 ISSUER = "https://cognito-idp.us-east-1.amazonaws.com/pool"
+#: Those that an update resets unless it repeats them.
+POOL_SETTINGS: dict[str, Any] = {
+    "Policies": {"PasswordPolicy": {"MinimumLength": 12, "TemporaryPasswordValidityDays": TEMPORARY_PASSWORD_DAYS}},
+    "AdminCreateUserConfig": {
+        "AllowAdminCreateUserOnly": True,
+        "InviteMessageTemplate": {"EmailSubject": SUBJECT, "EmailMessage": TEMPLATE},
+    },
+}
 
 
 @dataclass
@@ -88,7 +98,7 @@ class UserPoolCloud:
             PoolName="people",
             AliasAttributes=["email"],
             UsernameConfiguration={"CaseSensitive": False},
-            Policies={"PasswordPolicy": {"MinimumLength": 12}},
+            **POOL_SETTINGS,
         )["UserPool"]["Id"]
         scopes = [{"ScopeName": scope, "ScopeDescription": scope} for scope in SCOPES]
         self.idp.create_resource_server(UserPoolId=pool, Identifier="edgetrain", Name="edgetrain", Scopes=scopes)

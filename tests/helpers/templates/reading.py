@@ -155,3 +155,10 @@ def states(machine: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
         yield name, state
         for inner in (*state.get("Branches", ()), *([state["ItemProcessor"]] if "ItemProcessor" in state else ())):
             yield from states(inner)
+
+
+def read_tags(assembly: Assembly) -> dict[str, dict[str, str]]:
+    """Return the tags with which the CDK deploys each stack."""
+    artifacts = json.loads((assembly.folder / "manifest.json").read_text())["artifacts"]
+    stacks = {name: one for name, one in artifacts.items() if one["type"] == "aws:cloudformation:stack"}
+    return {name: stack["properties"].get("tags", {}) for name, stack in stacks.items()}

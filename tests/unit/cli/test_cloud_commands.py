@@ -236,7 +236,7 @@ def test_status_of_an_embedded_cloud(edgetrain_, cloud, tmp_path):
         stacks=STACKS,
         not_deployed={
             "central training": "edgetrain deploy EdgetrainCentral",
-            "alarms and a dashboard": "edgetrain deploy EdgetrainObservability",
+            "more alarms and a dashboard": "edgetrain deploy EdgetrainObservability",
         },
     )
     plain = edgetrain_("status").stdout

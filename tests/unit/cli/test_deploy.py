@@ -55,7 +55,7 @@ def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed()
         plan(EARLIER)
 
 
-@pytest.mark.parametrize(("keeper", "dollars"), [("", 2.15), ("deploy", 2.15), ("none", 1.15), ("arn:aws:x", 1.15)])
+@pytest.mark.parametrize(("keeper", "dollars"), [("", 2.65), ("deploy", 2.65), ("none", 1.65), ("arn:aws:x", 1.65)])
 def test_only_the_deployments_own_mask_keeper_costs_a_key(keeper, dollars):
     assert plan({}, mask_keeper=keeper).describe_idle_price().startswith(f"about {dollars} ")
 
@@ -68,7 +68,7 @@ def test_deployed_stacks_are_updated_and_priced(monkeypatch):
     assert planned.stacks == ("EdgetrainEdge", "EdgetrainCentral", "EdgetrainObservability")
     assert (
         planned.describe_idle_price()
-        == "about 9.22 dollars a month, plus storage, plus every hour of the instances (ml.c5.large)"
+        == "about 9.72 dollars a month, plus storage, plus every hour of the instances (ml.c5.large)"
     )
 
 
@@ -122,7 +122,23 @@ def test_it_names_account_region_and_price_and_needs_an_answer(edgetrain_, world
     outcome = edgetrain_("deploy")
     assert (outcome.code, world.calls) == (2, [])
     assert "account 210987654321, region eu-west-1" in outcome.stdout
-    assert "about 2.15 dollars a month" in outcome.stdout
+    assert "about 2.65 dollars a month" in outcome.stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "last", "recipient"),
+    [
+        (["--operator", "ada"], {}, "nobody"),
+        (["--operator", "ada@example.org"], {}, "ada@example.org, once"),
+        (["--operator", "ada@example.org", "-c", "alarm_email="], {}, "nobody"),
+        (["--operator", "bob@example.org"], {"operator": "ada@example.org"}, "ada@example.org, once"),
+        (["--operator", "bob@example.org"], {"alarm_topic_arn": "arn:topic"}, "arn:topic\n"),
+        ([], {"operator": "ada@example.org", "alarm_email": "ops@example.org"}, "ops@example.org, once"),
+    ],
+)
+def test_it_names_whom_the_alarms_notify(edgetrain_, world, words, last, recipient):
+    world.last = last
+    assert f"Alarms:        notify {recipient}" in edgetrain_("deploy", *words).stdout
 
 
 def test_an_upgrade_is_named_before_the_question(edgetrain_, world, monkeypatch):

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 import runpy
 import time
 import uuid
@@ -12,6 +13,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.invitation_mail import insert_page
 from edgetrain.common.setup_parts import OPERATOR_TYPE, SETUP_TYPE
 from edgetrain.deployment.handlers.attempts import MAX_ATTEMPTS, ROLE_DELAY_SECONDS, Attempts
 from edgetrain.deployment.handlers.setup_entry import answer_event
@@ -27,7 +29,7 @@ from edgetrain.storage.s3 import S3ObjectStore
 from localcloud.cognito.pools import find_pool
 from tests.helpers.cli.programs import _no_tensorflow
 from tests.helpers.fakes.sagemaker import SageMaker, failure
-from tests.helpers.fakes.sign_in import FakeGateway, UserPoolCloud
+from tests.helpers.fakes.sign_in import POOL_SETTINGS, WEB, FakeGateway, UserPoolCloud
 from tests.helpers.project import ROOT, find_handler
 from tests.helpers.rounds.handlers import Context
 
@@ -265,7 +267,8 @@ def pools(tmp_path_factory):
 
 
 @pytest.fixture
-def sign_in(pools):
+def sign_in(pools, monkeypatch):
+    monkeypatch.setenv("WEB_URL", WEB)
     for mail in pools.mail.iterdir():
         mail.unlink()
     return pools.sign_in(FakeGateway())
@@ -290,6 +293,38 @@ def test_the_operator_gets_one_mail_and_outlives_the_resource(sign_in, pools):
     (mail,) = pools.mail.iterdir()
     assert password in mail.read_text()
     assert list_people(sign_in) == [("ada", "ada@example.org", True)]
+
+
+def test_the_mail_links_to_the_page_and_has_the_password_on_a_line_of_its_own(sign_in, pools):
+    invite(sign_in)
+    (mail,) = pools.mail.iterdir()
+    lines = mail.read_text().splitlines()
+    assert "Subject: Your invitation to Edgetrain" in lines
+    assert f'<p id="page">Sign in at <a href="{WEB}">{WEB}</a></p>' in lines
+    assert {"ada", find_pool(sign_in.pool_id).users["ada"].password} < set(lines)
+
+
+def test_each_mail_has_the_current_page_and_no_other_setting_changes(sign_in, pools, monkeypatch):
+    def describe():
+        pool = sign_in.idp.describe_user_pool(UserPoolId=sign_in.pool_id)["UserPool"]
+        del pool["AdminCreateUserConfig"]["InviteMessageTemplate"]["EmailMessage"], pool["EstimatedNumberOfUsers"]
+        return pool
+
+    invite(sign_in)
+    # This is how CloudFormation updates the pool, which removes the page.
+    more = {"DeletionProtection": "ACTIVE", "MfaConfiguration": "OPTIONAL", "UserPoolTags": {"team": "blue"}}
+    sign_in.idp.update_user_pool(UserPoolId=sign_in.pool_id, **POOL_SETTINGS, **more)
+    before = describe()
+    invite(sign_in, "bob@example.org")
+    monkeypatch.setenv("WEB_URL", "https://moved.example")
+    invite(sign_in, "eve@example.org")
+    links = [re.findall('href="(.*?)"', mail.read_text()) for mail in sorted(pools.mail.iterdir())]
+    assert links == [[WEB], [WEB], ["https://moved.example"]]
+    assert describe() == before
+
+
+def test_a_template_of_the_user_stays():
+    assert insert_page("Welcome, {username}: {####}", WEB) == "Welcome, {username}: {####}"
 
 
 def test_the_owner_of_the_address_keeps_name_and_password(sign_in, pools):

@@ -47,6 +47,22 @@ def test_a_stack_that_was_deployed_alone_corrects_the_record():
     assert find_settings(templates) == expected
 
 
+@pytest.mark.parametrize(
+    ("alarm", "expected"),
+    [
+        (None, {"alarm_email": "old@example.org"}),
+        ({"Type": "AWS::CloudWatch::Alarm"}, {}),
+        ({"Type": "AWS::CloudWatch::Alarm", "AlarmActions": ["arn:topic"]}, {"alarm_topic_arn": "arn:topic"}),
+    ],
+)
+def test_the_address_of_the_further_alarms_stays_until_the_main_stack_has_alarms(alarm, expected):
+    templates = {
+        "EdgetrainEdge": {"PICTURES_BUCKET": "data", "Alarm": alarm},
+        "EdgetrainObservability": {"Protocol": "email", "Endpoint": "old@example.org"},
+    }
+    assert find_settings(templates) == expected
+
+
 def test_a_keeper_that_is_no_longer_used_brings_no_setting_back():
     templates = record(mask_keeper=KEEPER) | {"EdgetrainMaskKeeper": {"KEEPER_MIN_CLIENTS": "5"}}
     assert find_settings(templates) == {"mask_keeper": KEEPER}

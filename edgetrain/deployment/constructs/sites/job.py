@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from aws_cdk import Aws
+from aws_cdk import Aws, Stack
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_s3 as s3
 from constructs import Construct
@@ -22,6 +22,7 @@ from edgetrain.contracts.sites.hyperparameters import policy_parts
 from edgetrain.deployment.constructs.container_image import ContainerImage
 from edgetrain.deployment.constructs.network import JOB_VPC_ACTIONS, Network
 from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
+from edgetrain.deployment.naming import DEPLOYMENT_TAG
 
 #: The Dockerfile's target, and the beginning of the jobs' names.
 TARGET = "site"
@@ -70,7 +71,7 @@ class SiteTrainingJob(Construct):
         # In a state's JSON, a field whose name ends in `.$` takes its value from the state's input.
         is_path = isinstance(seconds, str)
         network = self._network
-        parameters = {
+        parameters: dict[str, Any] = {
             "TrainingJobName.$": f"States.Format('{JOB_PREFIX}{{}}-{step}', $.attempt)",
             "AlgorithmSpecification": {"TrainingImage": self._image.uri, "TrainingInputMode": "File"},
             "RoleArn": self.role.role_arn,
@@ -91,6 +92,9 @@ class SiteTrainingJob(Construct):
             },
             "StoppingCondition": {"MaxRuntimeInSeconds.$" if is_path else "MaxRuntimeInSeconds": seconds},
         }
+        # CloudFormation does not create the job, so the stack's tag has to be passed on. A user's own stack has none.
+        if deployment := Stack.of(self).tags.tag_values().get(DEPLOYMENT_TAG):
+            parameters["Tags"] = [{"Key": DEPLOYMENT_TAG, "Value": deployment}]
         # The state's own limit also covers the wait for an instance, which SageMaker's does not.
         return {
             "Parameters": parameters,

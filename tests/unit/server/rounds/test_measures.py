@@ -111,8 +111,25 @@ def test_a_closed_round_counts_all_that_it_refused(started: Federation) -> None:
 
 def test_a_failed_run_is_counted_by_its_error(federation: Federation) -> None:
     fail_run(federation.stores, FailRunRequest(execution_arn=ARN + RUN, error="DataNotFound", cause="no data"))
-    assert taken(federation) == {"FailRunFailed DataNotFound": [1]}
+    assert taken(federation) == {"FailRunFailed DataNotFound": [1], "FailRunRefused": [1]}
     # If an execution that plays a part of a run fails, the execution that waits for it fails next, and is counted.
     part = {"run_id": RUN, STARTED_BY: ARN + RUN}
     fail_run(federation.stores, FailRunRequest(execution_arn=ARN + "part", input=part, error="E", cause="why"))
     assert taken(federation) == {}
+
+
+@pytest.mark.parametrize(
+    ("execution", "error", "is_refused"),
+    [
+        ("another", "RunInputDiffers", True),
+        ("another", "Runtime.ImportModuleError", False),
+        (RUN, "DataNotFound", False),  # the data have vanished during the run
+    ],
+)
+def test_only_a_request_that_begins_no_run_counts_as_refused(
+    started: Federation, execution: str, error: str, is_refused: bool
+) -> None:
+    taken(started)
+    request = FailRunRequest(execution_arn=ARN + execution, input={"run_id": RUN}, error=error, cause="why")
+    fail_run(started.stores, request)
+    assert ("FailRunRefused" in taken(started)) == is_refused
