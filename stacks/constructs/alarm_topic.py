@@ -63,7 +63,8 @@ def _create_topic(stack: Stack) -> sns.Topic:
     """Create a topic to which the account's alarms may publish."""
     # The topic is not encrypted, because CloudWatch cannot publish to one that is encrypted with the key aws/sns.
     # Messages contain little more than an alarm's name.
-    topic = sns.Topic(stack, "AlarmTopic", enforce_ssl=True)
+    # The display name is the sender of the mails.
+    topic = sns.Topic(stack, "AlarmTopic", display_name="Edgetrain", enforce_ssl=True)
     # `enforce_ssl` gives the topic a policy. That replaces SNS's default one, which lets the account's alarms publish,
     # so they have to be allowed again.
     alarms = stack.format_arn(

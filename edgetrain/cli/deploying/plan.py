@@ -99,7 +99,7 @@ class Plan:
         if recipient is None:
             return "notify nobody, until you add -c alarm_email=ADDRESS"
         if "@" in recipient:
-            return f"notify {recipient}, once the subscription in the mail of AWS Notifications is confirmed"
+            return f"notify {recipient}, once that address has confirmed its subscription"
         return f"notify {recipient}"
 
     def describe_settings(self) -> str:

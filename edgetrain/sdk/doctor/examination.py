@@ -31,6 +31,7 @@ from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import Outputs, read_stacks
 from edgetrain.sdk.detection.api_client import http_send
 from edgetrain.sdk.doctor import trial_round
+from edgetrain.sdk.doctor.alarms import check_alarm_topics
 from edgetrain.sdk.doctor.calls import Caller
 from edgetrain.sdk.doctor.checks import ConsoleChecks, DeviceChecks, list_reading_routes, make_image
 from edgetrain.sdk.doctor.diagnosis import FAILURES, Diagnosis
@@ -132,7 +133,7 @@ class _Examination:
             self._check_parts(outputs)
 
     def _check_parts(self, outputs: Outputs) -> None:
-        """Check the web app and the API if they are deployed, then a round, and then the ticks."""
+        """Check the web app and the API if they are deployed, then a round, the ticks and the alarms."""
         federation = connect(self._connection)
         with self._hold_lease(federation) as pool:
             if outputs.api_url is not None:
@@ -144,6 +145,11 @@ class _Examination:
                 self._report(trial_round.check_round(federation, self._name))
             with self._report_errors("ticks"):
                 for finding in check_ticks(self._connection, datetime.now(UTC)):
+                    self._report(finding)
+        # No alarm rings in the embedded cloud, and the topics of a user's own stack are not ours.
+        if not self._connection.is_local and self._connection.stack is None:
+            with self._report_errors("alarms"):
+                for finding in check_alarm_topics(self._connection):
                     self._report(finding)
 
     def _sign_in(self, pool: ThreadPoolExecutor, outputs: Outputs) -> Caller:

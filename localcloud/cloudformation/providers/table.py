@@ -55,6 +55,11 @@ def _topic(properties: dict[str, Any]) -> dict[str, Any]:
     return {**properties, "Attributes": {"DisplayName": shown}} if shown else properties
 
 
+def _display_name(properties: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parameters that change a topic's display name."""
+    return {"AttributeName": "DisplayName", "AttributeValue": properties["DisplayName"]}
+
+
 TABLE: Final = (
     ResourceType(
         "AWS::CloudWatch::Alarm",
@@ -199,6 +204,7 @@ TABLE: Final = (
         names=("TopicArn",),
         ref="{TopicArn}",
         attributes={"TopicArn": "{TopicArn}", "TopicName": "{name}"},
+        changes=(Call("set_topic_attributes", ("DisplayName",), defaults={"DisplayName": ""}, write=_display_name),),
         renamed={"TopicName": "Name"},
     ),
     ResourceType(

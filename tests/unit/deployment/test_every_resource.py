@@ -65,6 +65,8 @@ CHANGES: dict[str, dict[str, Any]] = {
     "AWS::SageMaker::Endpoint": {},
     "AWS::SageMaker::EndpointConfig": {},
     "AWS::SageMaker::Model": {},
+    "AWS::SNS::Topic": {"DisplayName": "changed"},
+    "AWS::SNS::TopicPolicy": DOCUMENT,
     "AWS::SSM::Parameter": {"Description": "changed"},
     "AWS::StepFunctions::StateMachine": {"TracingConfiguration": {"Enabled": False}},
 }

@@ -50,6 +50,16 @@ def test_a_pool_that_is_protected_or_has_a_domain_stays(own_world):
     own_world.idp.delete_user_pool(UserPoolId=own_world.pool)
 
 
+def test_a_pool_reports_a_former_setting_that_an_update_refuses(own_world):
+    policies = {"PasswordPolicy": {"TemporaryPasswordValidityDays": 3}}
+    own_world.idp.update_user_pool(UserPoolId=own_world.pool, Policies=policies, AdminCreateUserConfig={})
+    described = own_world.idp.describe_user_pool(UserPoolId=own_world.pool)["UserPool"]["AdminCreateUserConfig"]
+    assert described == {"UnusedAccountValidityDays": 3}
+    request = {"UserPoolId": own_world.pool, "Policies": policies, "AdminCreateUserConfig": described}
+    code, message = refused(lambda: own_world.idp.update_user_pool(**request))
+    assert (code, "instead of UnusedAccountValidityDays" in message) == ("InvalidParameterException", True)
+
+
 def test_a_domain_is_one_pools_and_a_pool_has_one(world):
     other = world.idp.create_user_pool(PoolName="other")["UserPool"]["Id"]
     taken = f"edgetrain-{world.pool[-12:]}"

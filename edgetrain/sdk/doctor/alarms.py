@@ -1,0 +1,26 @@
+"""Check that the alarms reach somebody. SNS sends nothing to an address until its owner has confirmed it."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.logs import list_resources
+from edgetrain.sdk.doctor.findings import Finding, ok, warn
+
+TOPIC: Final = "AWS::SNS::Topic"
+
+
+def check_alarm_topics(connection: Connection) -> Iterator[Finding]:
+    """Yield a finding for each topic of the deployment. A user's own topic (`alarm_topic_arn`) is not among them."""
+    for _, arn in list_resources(connection, TOPIC):
+        pages = connection.client("sns").get_paginator("list_subscriptions_by_topic").paginate(TopicArn=arn)
+        # A subscription has a word such as `PendingConfirmation` in place of its ARN unless it is confirmed.
+        if any(one["SubscriptionArn"].startswith("arn:") for page in pages for one in page["Subscriptions"]):
+            yield ok("alarms", "their topic has a confirmed subscription")
+        else:
+            name = arn.rpartition(":")[2]
+            yield warn(
+                "alarms",
+                "they notify nobody",
+                f"confirm the mail that SNS has sent; without one, subscribe to the topic {name} in SNS's console",
+            )
