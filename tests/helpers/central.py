@@ -10,7 +10,12 @@ from edgetrain.server.central.start_training import Platform
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:CentralTraining:first"
 PLATFORM = Platform(
-    "image", "arn:aws:iam::123456789012:role/Job", "ml.m5.xlarge", {"data": "d", "models": "m"}, trains_on_gpus=False
+    "image",
+    "arn:aws:iam::123456789012:role/Job",
+    "ml.m5.xlarge",
+    {"data": "d", "models": "m"},
+    trains_on_gpus=False,
+    tags={"edgetrain:deployment": "BlueEdgetrain"},
 )
 
 

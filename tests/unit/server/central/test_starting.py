@@ -40,6 +40,10 @@ def test_a_job_trains_on_all_clients_data(central):
     assert started.job["HyperParameters"]["epochs"] == "3"
     assert started.job["ResourceConfig"]["InstanceType"] == PLATFORM.instance_type
     assert started.job["StoppingCondition"] == {"MaxRuntimeInSeconds": 14_400 + 1_800}
+    assert started.job["Tags"] == [
+        {"Key": "edgetrain:training", "Value": "first"},
+        {"Key": "edgetrain:deployment", "Value": "BlueEdgetrain"},
+    ]
     assert keys.trained_archive("first", "first").startswith(
         started.job["OutputDataConfig"]["S3OutputPath"].removeprefix("s3://m/") + "/first/"
     )
