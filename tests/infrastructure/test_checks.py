@@ -124,9 +124,9 @@ BROKEN: list[tuple[str, str, Break, str]] = [
         "MaxConcurrency of One is 41: AWS takes at most 40",
     ),
     (FEDERATED, "TrainingFederatedTraining", definition(large), "the definition is"),
-    (OBSERVABILITY, "AlarmsRunFailed", setting("AlarmDescription", to="d" * 1025), "the description is 1025"),
-    (OBSERVABILITY, "AlarmsRunFailed", setting("Metrics", to=[METRIC] * 11), "the number of metrics is 11"),
-    (OBSERVABILITY, "AlarmsRunFailed", setting("EvaluationPeriods", to=289), "it looks back is 86700 s"),
+    (EDGE, "AlarmsRunFailed", setting("AlarmDescription", to="d" * 1025), "the description is 1025"),
+    (EDGE, "AlarmsRunFailed", setting("Metrics", to=[METRIC] * 11), "the number of metrics is 11"),
+    (EDGE, "AlarmsRunFailed", setting("EvaluationPeriods", to=289), "it looks back is 86700 s"),
     (
         OBSERVABILITY,
         "OverviewDashboard",

@@ -261,7 +261,7 @@ def read_mails(reader: Reader) -> list[tuple[str, str]]:
     """Return the address and the password of each invitation."""
     files = sorted((reader.folder.parent / "account" / MAIL).iterdir())
     mails = [email.message_from_bytes(file.read_bytes()) for file in files]
-    return [(mail["To"], re.search(r"password is (\S+)\.$", mail.get_payload(), re.MULTILINE)[1]) for mail in mails]
+    return [(mail["To"], re.search(r"password:<br>\n(\S+)$", mail.get_payload(), re.MULTILINE)[1]) for mail in mails]
 
 
 def read_users_objects(account: Connection) -> dict[str, str]:

@@ -184,7 +184,10 @@ class SetupResource:
 
 
 def invite_operator(properties: Mapping[str, Any], clients: Clients, attempts: Attempts, command: str) -> str:
-    """Do the work of `Operator`, and return the result. `command` is the remedy for a failure."""
+    """Do the work of `Operator`, and return the result. `command` is the remedy for a failure.
+
+    The web app's address, for the mail, is in the environment variable `WEB_URL`.
+    """
     address = properties["address"]
     invitation = OperatorInvitation(clients("cognito-idp"), properties["user_pool"], address, os.environ["WEB_URL"])
 

@@ -52,8 +52,9 @@ def pool(clients) -> tuple[Provider, Resource]:
 def test_a_pool_has_the_templates_settings(clients, pool):
     _, made = pool
     found = clients.client("cognito-idp").describe_user_pool(UserPoolId=made.physical_id)["UserPool"]
-    for name in set(POOL) - {"EnabledMfas", "Policies"}:
+    for name in set(POOL) - {"AdminCreateUserConfig", "EnabledMfas", "Policies"}:
         assert found[name] == POOL[name]
+    assert found["AdminCreateUserConfig"] == {"AllowAdminCreateUserOnly": True, "UnusedAccountValidityDays": 7}
     assert found["Policies"]["PasswordPolicy"]["MinimumLength"] == 12
     factors = clients.client("cognito-idp").get_user_pool_mfa_config(UserPoolId=made.physical_id)
     assert factors["SoftwareTokenMfaConfiguration"] == {"Enabled": True}
