@@ -181,10 +181,7 @@ class Stacks:
             stack.enter("UPDATE_ROLLBACK_IN_PROGRESS", reason)
             stack.enter("UPDATE_ROLLBACK_COMPLETE", reason)
             return
-        try:
-            rollout.run()
-        except ResourceFailed as error:
-            reason = f"The following resource(s) failed to update: [{error.logical_id}]."
+        if reason := self._run_update(stack, rollout):
             if disables_rollback or before is None:
                 stack.enter("UPDATE_FAILED", reason)
                 return
@@ -196,6 +193,21 @@ class Stacks:
         rollout.clean_up()
         self._set_update_time(stack)
         stack.enter("UPDATE_COMPLETE")
+
+    def _run_update(self, stack: Stack, rollout: Rollout) -> str | None:
+        """Change the stack's resources and outputs. Return None, or the reason why the update has failed."""
+        outputs = stack.outputs
+        try:
+            rollout.run()
+        except ResourceFailed as error:
+            return f"The following resource(s) failed to update: [{error.logical_id}]."
+        # An export's new name and value are known only now, because a resource may have been replaced.
+        changed = [one.export for one in outputs if one.export and self.exports.value(one.export) != one.value]
+        reason = self._explain_imports(stack, changed, "update")
+        if reason is not None:
+            stack.outputs = outputs
+            self.exports.replace(stack, outputs)
+        return reason
 
     def _roll_back(self, stack: Stack, before: Wanted, resources: Mapping[str, Resource]) -> None:
         """Return the stack to `before`, its last successful state. `resources` are those from before the update."""
@@ -244,12 +256,12 @@ class Stacks:
             return
         self._end(stack)
 
-    def _explain_imports(self, stack: Stack, exports: Iterable[str]) -> str | None:
+    def _explain_imports(self, stack: Stack, exports: Iterable[str], change: str = "delete") -> str | None:
         """Return an error message if another stack imports one of these exports of a stack, or None."""
         for export in exports:
             for other in self.all():
                 if other is not stack and not other.is_deleted and export in other.imports:
-                    return f"Cannot delete export {export} as it is in use by {other.name}."
+                    return f"Cannot {change} export {export} as it is in use by {other.name}."
         return None
 
     def _delete_resources(

@@ -76,7 +76,7 @@ class Rollout:
         self._is_restoring = generations is not None
         self._imports: set[str] = set()
         # The resources that this pass has replaced. `clean_up` deletes them.
-        self._superseded: list[Resource] = []
+        self._superseded: dict[str, Resource] = {}
         # A rollback uses the values that the stack was deployed with: Systems Manager may no longer have them.
         # They are not saved with the stack, so a restart resolves them again.
         kept = stack.resolved_parameters if wanted is stack.wanted else {}
@@ -203,7 +203,7 @@ class Rollout:
         if existing is not None and has_handler(provider.kind):
             replaced = made.physical_id != existing.physical_id
         if existing is not None and replaced:
-            self._superseded.append(existing)
+            self._superseded[logical_id] = existing
         self._stack.add_event(logical_id, made.physical_id, provider.kind, f"{action}_COMPLETE")
         return self._build_record(logical_id, provider.kind, properties, made, generation, f"{action}_COMPLETE")
 
@@ -290,7 +290,7 @@ class Rollout:
     # --- resources that are no longer wanted
 
     def clean_up(self, abandoned: Iterable[Resource] = ()) -> None:
-        """Delete the replaced resources, and then, the youngest first, those that the template no longer has.
+        """Delete the replaced resources and those that the template no longer has, each before what it depended on.
 
         Failures are logged, and the others are still deleted.
 
@@ -301,11 +301,13 @@ class Rollout:
         spared = {old.logical_id: old for old in removed if self._is_restoring and has_handler(old.kind)}
         for resource in abandoned:
             self._delete_old(resource, "Delete")
-        for resource in self._superseded:
-            self._delete_old(resource, resource.replace_policy)
-        for resource in reversed([old for old in removed if old.logical_id not in spared]):
-            self._delete_old(resource, resource.deletion_policy)
-            del self._stack.resources[resource.logical_id]
+        # The stack's records still have the order of the last template.
+        for logical_id, resource in reversed(list(self._stack.resources.items())):
+            if replaced := self._superseded.get(logical_id):
+                self._delete_old(replaced, replaced.replace_policy)
+            elif logical_id not in self._made and logical_id not in spared:
+                self._delete_old(resource, resource.deletion_policy)
+                del self._stack.resources[logical_id]
         # The order of dependencies is restored, because a stack's deletion goes through its resources in reverse.
         self._stack.resources = {logical_id: self._made[logical_id] for logical_id in self._order} | spared
 

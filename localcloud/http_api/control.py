@@ -135,6 +135,10 @@ def _refusal(api: Any, kind: str, method: str, part: str, parameters: dict[str, 
         before = api.authorizers[part].to_json() if part else {}
         problem = authorizer_problem({**before, **parameters})
         return None if problem is None else Refused("BadRequestException", problem).reply(JSON)
+    if kind == "integrations" and method == "DELETE":
+        users = ", ".join(route.route_id for route in api.routes.values() if route.target == f"integrations/{part}")
+        message = f"Cannot delete Integration because it is referenced by the following Routes with Ids: [{users}]"
+        return Refused("ConflictException", message, 409).reply(JSON) if users else None
     if kind != "routes" or "routeKey" not in parameters:
         return None
     key = parameters["routeKey"]

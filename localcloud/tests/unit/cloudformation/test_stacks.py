@@ -71,6 +71,37 @@ def test_an_update_cannot_drop_an_export_that_is_in_use(cloud, name):
     assert cloud.update(name, {"Group": GROUP})["StackStatus"] == "UPDATE_COMPLETE"
 
 
+@pytest.mark.parametrize("change", ["value", "name"])
+def test_an_update_cannot_change_an_export_that_is_in_use(cloud, name, change):
+    export = {"Value": {"Ref": "Data"}, "Export": {"Name": f"{name}:Bucket"}}
+    cloud.create(name, {"Data": BUCKET}, Outputs={"Bucket": export})
+    imported = {"LogGroupName": {"Fn::ImportValue": f"{name}:Bucket"}}
+    cloud.create(f"{name}Reader", {"Group": {"Type": "AWS::Logs::LogGroup", "Properties": imported}})
+    before = (cloud.physical(name), cloud.outputs(name), cloud.cloudformation.list_exports()["Exports"])
+    changed = export | ({"Value": {"Ref": "Other"}} if change == "value" else {"Export": {"Name": f"{name}:Other"}})
+    resources = {"Data": BUCKET, "Other": BUCKET}
+    assert cloud.update(name, resources, Outputs={"Bucket": changed})["StackStatus"] == "UPDATE_ROLLBACK_COMPLETE"
+    assert (cloud.physical(name), cloud.outputs(name), cloud.cloudformation.list_exports()["Exports"]) == before
+    events = cloud.cloudformation.describe_stack_events(StackName=name)["StackEvents"]
+    reason = f"Cannot update export {name}:Bucket as it is in use by {name}Reader."
+    assert reason in [event.get("ResourceStatusReason") for event in events]
+    cloud.cloudformation.delete_stack(StackName=f"{name}Reader")
+    assert cloud.update(name, resources, Outputs={"Bucket": changed})["StackStatus"] == "UPDATE_COMPLETE"
+
+
+def test_a_parameter_may_go_while_a_stack_names_it_and_then_stops_that_stacks_updates(cloud, name):
+    stored = {"Type": "AWS::SSM::Parameter", "Properties": {"Name": f"/{name}", "Type": "String", "Value": "first"}}
+    cloud.create(name, {"Stored": stored})
+    declared = {"Given": {"Type": "AWS::SSM::Parameter::Value<String>", "Default": f"/{name}"}}
+    reader = f"{name}Reader"
+    cloud.create(reader, {"Data": BUCKET}, Parameters=declared)
+    assert cloud.update(name, {"Group": GROUP})["StackStatus"] == "UPDATE_COMPLETE"
+    assert not cloud.exists("ssm", "get_parameter", Name=f"/{name}")
+    with pytest.raises(ClientError, match=f"/{name}"):
+        cloud.update(reader, {"Group": GROUP}, Parameters=declared)
+    assert cloud.update(reader, {"Group": GROUP})["StackStatus"] == "UPDATE_COMPLETE"
+
+
 TABLE = {
     "Type": "AWS::DynamoDB::Table",
     "Properties": {

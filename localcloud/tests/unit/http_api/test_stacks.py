@@ -299,6 +299,35 @@ def test_unsupported_settings_are_reported(cloud, name, changes, reason):
     assert reason in cloud.reasons(name)
 
 
+def test_an_integration_goes_only_after_its_routes_have_left_it(cloud, name):
+    ids = cloud.deploy(name, resources())
+    with pytest.raises(cloud.gateway.exceptions.ConflictException, match=rf"Routes with Ids: \[{ids['Route']}\]"):
+        cloud.gateway.delete_integration(ApiId=ids["Api"], IntegrationId=ids["Integration"])
+    moved = resources(Shared=resources()["Integration"], Integration=None)
+    moved["Route"]["Properties"]["Target"] = {"Fn::Join": ["/", ["integrations", {"Ref": "Shared"}]]}
+    after = cloud.deploy(name, moved)
+    assert (cloud.stack(name)["StackStatus"], after["Route"]) == ("UPDATE_COMPLETE", ids["Route"])
+    assert list(stage_of(ids["Api"]).definition.integrations) == [after["Shared"]]
+
+
+def test_replaced_routes_are_deleted_before_their_integration(cloud, name):
+    ids = cloud.deploy(name, resources(Other=resources()["Api"]))
+    moved = resources(Other=resources()["Api"])
+    for logical_id in ("Integration", "Authorizer", "Route"):
+        moved[logical_id]["Properties"]["ApiId"] = {"Ref": "Other"}
+    cloud.deploy(name, moved)
+    assert cloud.stack(name)["StackStatus"] == "UPDATE_COMPLETE"
+    assert cloud.gateway.get_integrations(ApiId=ids["Api"])["Items"] == []
+
+
+def test_a_route_cannot_get_another_logical_id_because_the_old_one_is_deleted_last(cloud, name):
+    ids = cloud.deploy(name, resources())
+    cloud.deploy(name, resources(Renamed=resources()["Route"], Route=None))
+    assert cloud.stack(name)["StackStatus"] == "UPDATE_ROLLBACK_COMPLETE"
+    assert "Route with key GET /x already exists" in cloud.reasons(name)
+    assert [route["RouteId"] for route in cloud.gateway.get_routes(ApiId=ids["Api"])["Items"]] == [ids["Route"]]
+
+
 def test_names_that_are_not_there(cloud, name):
     ids = cloud.deploy(name, resources())
     for operation, names in (
