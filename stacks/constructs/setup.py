@@ -11,13 +11,11 @@ while it is in use, so a later deployment without these resources would fail.
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
-from aws_cdk import CustomResource, Duration, RemovalPolicy, Stack
+from aws_cdk import CfnResource, CustomResource, Duration, Stack
 from aws_cdk import aws_iam as iam
-from aws_cdk import aws_logs as logs
 from aws_cdk import aws_s3_assets as assets
-from aws_cdk import custom_resources as custom
 from constructs import Construct, IDependable
 
 from edgetrain import keys, limits
@@ -28,8 +26,7 @@ from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.deployment.constructs.access import acknowledge_objects
 from edgetrain.deployment.constructs.layers import Layers
-from edgetrain.deployment.constructs.least_privilege_function import LOG_RETENTION, LeastPrivilegeFunction
-from edgetrain.deployment.constructs.nag import acknowledge
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.naming import make_setup_command
 from edgetrain.deployment.targets import Target
@@ -38,11 +35,13 @@ from stacks.identity import Identity
 from stacks.inference import Inference
 from stacks.packaging.setup import SetupArchives
 
-#: The function's time-out, which is enough for two cold starts of an endpoint. The function of the CDK's provider
-#: framework, which calls this one, has 15 minutes, and has to outlast it.
+#: The function's time-out, which is enough for two cold starts of an endpoint.
 TIMEOUT: Final = Duration.minutes(12)
 #: How long CloudFormation waits for a response. By default it would wait for an hour.
 SERVICE_TIMEOUT: Final = Duration.minutes(16)
+#: The function's logical id, which must never change: its ARN is the resources' `ServiceToken`, and CloudFormation
+#: refuses to modify that. New resources in their place would invite an operator again who has been removed.
+FUNCTION_ID: Final = "SetupProviderframeworkonEvent09205E6E"
 # The grants below cover only the tasks that `Setup` brings: the sample digits and the two detectors.
 DETECTOR_TASKS: Final = (PRETRAINED_TASK, COCO_TASK)
 SAMPLE_DATA: Final = f"{keys.datasets_prefix(SAMPLE_TASK)}*"
@@ -143,7 +142,8 @@ class Setup(Construct):
             lambdas=lambdas,
             grants=grants,
         )
-        self._provider = self._create_provider(function, storage)
+        cast("CfnResource", function.function.node.default_child).override_logical_id(FUNCTION_ID)
+        self._service_token = function.function.function_arn
         if files is not None:
             # This gives cdk-nag, which checks the templates, the reason for the wildcard in the web app's grant.
             acknowledge_objects(Objects(writes=("*",)), function.role, site.bucket)
@@ -196,50 +196,6 @@ class Setup(Construct):
             grants.append(iam.PolicyStatement(actions=["cloudfront:CreateInvalidation"], resources=[arn]))
         return grants
 
-    def _create_provider(self, function: LeastPrivilegeFunction, storage: Storage) -> custom.Provider:
-        """Create the CDK's provider framework, which calls the function and answers CloudFormation.
-
-        It gets a role and a log group from here in place of the CDK's defaults.
-        """
-        log_group = logs.LogGroup(
-            self,
-            "ProviderLogs",
-            retention=LOG_RETENTION,
-            removal_policy=RemovalPolicy.DESTROY,
-            encryption_key=storage.key,
-        )
-        statements = [
-            iam.PolicyStatement(
-                actions=["lambda:InvokeFunction", "lambda:GetFunction"], resources=[function.function.function_arn]
-            ),
-            iam.PolicyStatement(
-                actions=["logs:CreateLogStream", "logs:PutLogEvents"], resources=[log_group.log_group_arn]
-            ),
-        ]
-        role = iam.Role(
-            self,
-            "ProviderRole",
-            assumed_by=iam.ServicePrincipal("lambda.amazonaws.com"),
-            inline_policies={"Grants": iam.PolicyDocument(statements=statements)},
-        )
-        provider = custom.Provider(
-            self,
-            "Provider",
-            on_event_handler=function.function,
-            log_group=log_group,
-            # The role is passed as immutable, so that the CDK adds no grants to it.
-            framework_on_event_role=role.without_policy_updates(),
-        )
-        acknowledge(
-            provider,
-            {
-                "AwsSolutions-L1": (
-                    "the CDK chooses the runtime of its provider framework, and raises it with its releases"
-                )
-            },
-        )
-        return provider
-
     def _create_resource(
         self, name: str, kind: str, properties: Mapping[str, Any], after: Sequence[IDependable]
     ) -> CustomResource:
@@ -247,7 +203,7 @@ class Setup(Construct):
         resource = CustomResource(
             self,
             name,
-            service_token=self._provider.service_token,
+            service_token=self._service_token,
             resource_type=kind,
             service_timeout=SERVICE_TIMEOUT,
             # Properties that are None or empty are left out.

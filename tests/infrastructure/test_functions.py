@@ -17,7 +17,6 @@ from stacks.project import PROJECT
 from tests.helpers.templates.functions import (
     CENTRAL_FUNCTIONS,
     FUNCTIONS,
-    PROVIDER,
     RECORDING,
     ROUTES,
     STATE_TABLE,
@@ -63,9 +62,7 @@ def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
         (CENTRAL, [*CENTRAL_FUNCTIONS, "RunSchedules"]),
         (EDGE, [*OF_EDGE, "Setup"]),
     ):
-        assert aws.resources(stack, "AWS::Lambda::Function").keys() - {PROVIDER} == {
-            f"{name}Function" for name in named
-        }
+        assert aws.resources(stack, "AWS::Lambda::Function").keys() == {f"{name}Function" for name in named}
     folders = {path.parent.name for path in (PROJECT / "lambdas").glob("*/*/handler.py")}
     optional = ("keep_masks", "expire_updates")  # see test_mask_keeper.py and test_construct.py
     of_sites = ("site_wake", "site_courier", "site_train")  # see test_site.py
@@ -168,7 +165,7 @@ def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:
         "TrainingLogs",
         "MigrationMigrateFunctionLogs",
     }
-    others = ("HttpAccessLogs", "PromotionLogs", "SetupFunctionLogs", "SetupProviderLogs")
+    others = ("HttpAccessLogs", "PromotionLogs", "SetupFunctionLogs")
     assert set(edge) == {*(f"{route}FunctionLogs" for route in OF_EDGE), *others}
     named = {}
     for name, group in (groups | edge).items():

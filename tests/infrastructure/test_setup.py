@@ -11,7 +11,6 @@ from edgetrain.errors import UsageError
 from stacks.packaging import setup as packaging
 from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise
-from tests.helpers.templates.functions import PROVIDER
 from tests.helpers.templates.reading import EDGE, STACKS, grants, short, statements, text
 
 SETUP = "Custom::EdgetrainSetup"
@@ -32,10 +31,11 @@ def test_the_handler_knows_every_property(aws):
     assert properties["remedy"] == "edgetrain setup --cloud aws"
 
 
-def test_each_caller_waits_longer_than_what_it_calls(aws):
-    functions = aws.resources(EDGE, "AWS::Lambda::Function")
-    ours, framework = (functions[name]["Properties"]["Timeout"] for name in ("SetupFunction", PROVIDER))
-    assert ours + 60 < framework < int(aws.resources(EDGE, SETUP)["Setup"]["Properties"]["ServiceTimeout"])
+def test_cloudformation_calls_the_function_itself_and_waits_longer_than_it_runs(aws):
+    timeout = aws.resources(EDGE, "AWS::Lambda::Function")["SetupFunction"]["Properties"]["Timeout"]
+    properties = aws.resources(EDGE, SETUP)["Setup"]["Properties"]
+    assert text(properties["ServiceToken"]) == "${SetupFunction.Arn}"
+    assert timeout + 60 < int(properties["ServiceTimeout"])
 
 
 def test_the_page_is_published_after_the_api_and_deleted_before_its_bucket(aws):

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-import urllib3
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
 from edgetrain import __version__
@@ -21,6 +20,7 @@ from edgetrain.common.telemetry import Measures
 from edgetrain.contracts.migration import MigrationRow
 from edgetrain.deployment.handlers.attempts import Attempts
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named
+from edgetrain.deployment.handlers.resource_responses import make_response, upload_response
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.deployment import running
 from edgetrain.migrations.deployment.catalogue import FORMAT, STEPS
@@ -55,15 +55,10 @@ class MigrationResource:
             failure = Attempts(RESERVE_SECONDS / 2).run(lambda: self.call_again(event | {CONTINUED: True}))
             if failure is None:
                 return
-        response = {name: event[name] for name in ("StackId", "RequestId", "LogicalResourceId")}
-        # With another id, CloudFormation would take an update for a replacement, and delete the resource afterwards.
-        response["PhysicalResourceId"] = event.get("PhysicalResourceId", event["LogicalResourceId"])
         # A stack can be deleted even if its table is gone. The next creation repeats all steps in any case.
-        if failure is None or event["RequestType"] == "Delete":
-            response["Status"] = "SUCCESS"
-        else:
-            response |= {"Status": "FAILED", "Reason": f"The stored data cannot be migrated: {failure}"}
-        self.respond(event["ResponseURL"], response)
+        is_done = failure is None or event["RequestType"] == "Delete"
+        reason = None if is_done else f"The stored data cannot be migrated: {failure}"
+        self.respond(event["ResponseURL"], make_response(event, failure=reason))
 
     def _change(self, event: dict[str, Any]) -> None:
         rows = self.stores.rows
@@ -107,17 +102,9 @@ def serve_migration(environment: Mapping[str, str] = os.environ) -> Handler:
 
         def answer(request: dict[str, Any]) -> dict[str, Any]:
             attempts = Attempts(context.get_remaining_time_in_millis() / 1000 - RESERVE_SECONDS)
-            MigrationResource(stores, call_again, _upload).answer(request, attempts)
+            MigrationResource(stores, call_again, upload_response).answer(request, attempts)
             return {}
 
         return telemetry.observed(answer)(event, context)
 
     return handler
-
-
-def _upload(url: str, response: dict[str, Any]) -> None:
-    """Send the response. If that fails, the error makes Lambda repeat the invocation."""
-    # The URL is signed for an empty content type.
-    reply = urllib3.request("PUT", url, body=json.dumps(response).encode(), headers={"Content-Type": ""}, timeout=10)
-    if reply.status != 200:
-        raise RuntimeError(f"CloudFormation has refused the response with status {reply.status}")

@@ -12,7 +12,7 @@ temporary fault into Edgetrain's; its argument names the resource in their messa
 import io
 import logging
 import zipfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from typing import Any, Final
@@ -43,6 +43,8 @@ logger = logging.getLogger(__name__)
 #: `Setup` is also deleted when an update drops it or is rolled back, and then the web app has to stay.
 STACK_ENDS: Final = frozenset({"DELETE_IN_PROGRESS", "ROLLBACK_IN_PROGRESS"})
 NOT_BUILT: Final = "the synthesis could not build it"
+#: Frames a failure among the outputs, which the CDK prints alike, below its green tick.
+RULE: Final = "!" * 72
 
 #: Returns the boto3 client of a service.
 Clients = Callable[[str], Any]
@@ -107,12 +109,11 @@ class SetupResource:
                 failure = attempts.run(partial(self._require_earlier, part))
             if failure is not None:
                 missing.append(f"{title} ({failure})")
-        if missing:
-            result = f"INCOMPLETE, so run `{command}`. Missing: {'; '.join(missing)}."
-        else:
-            result = "Complete: run the command of StartRound, and open WebUrl."
         # A step that was retried may have added its note twice. `dict.fromkeys` drops the repeats.
-        return " ".join([result, *dict.fromkeys(self._notes)])
+        notes = dict.fromkeys(self._notes)
+        if missing:
+            return "\n".join([report_gaps(missing, command), *notes])
+        return " ".join(["Complete: run the command of StartRound, and open WebUrl.", *notes])
 
     def empty_site(self, stack_id: str) -> None:
         """Delete the web app's files if the stack is being deleted: CloudFormation deletes only an empty bucket."""
@@ -192,7 +193,15 @@ def invite_operator(properties: Mapping[str, Any], clients: Clients, attempts: A
             invitation.send()
 
     if (failure := attempts.run(send)) is not None:
-        return f"INCOMPLETE, so run `{command}`. {address} is not an operator ({failure})."
+        return report_gaps([f"the operator {address} ({failure})"], command)
     if invitation.is_mailed:
         return f"Cognito has mailed a temporary password to {address}. After it has expired, run `{command}`."
     return f"{address} is an operator, whose password is unchanged."
+
+
+def report_gaps(missing: Sequence[str], command: str) -> str:
+    """Return the result of a failure: a framed block with what is `missing`, and the `command` that adds it."""
+    lines = ["THE SETUP HAS FAILED, although the stack is deployed. It has not added:"]
+    lines += [f"  - {part}" for part in missing]
+    lines += ["To finish it, run:", f"  {command}"]
+    return "\n".join(["INCOMPLETE", "", RULE, *lines, RULE, ""])

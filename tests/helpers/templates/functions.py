@@ -146,5 +146,3 @@ ROUTES = {
 TICKS = ("WatchFleet", "RunSchedules")
 #: Functions that are also called while nothing happens.
 UNTRACED = {"GetNextTask", "GetDeviceModel", "AddDeviceReport", "AuthoriseDevice", "WatchFleet", "RunSchedules"}
-#: The function of the CDK's provider framework, which is not ours.
-PROVIDER = "SetupProviderframeworkonEvent"

@@ -6,6 +6,7 @@ import runpy
 import time
 import uuid
 import zipfile
+from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
@@ -102,15 +103,18 @@ class Deployment:
         return {key: store.get(key) for store in (self.data, self.models) for key in store.keys("")}
 
 
-def send(request, kind, properties, clients):
+def send(request, kind, properties, clients, before=None):
     """Send CloudFormation's event, check the response's form, and return its result."""
     event = {"RequestType": request, "ResourceType": kind, "ResourceProperties": properties}
-    event |= {"LogicalResourceId": "Logical", "StackId": "stack"}
+    event |= {"LogicalResourceId": "Logical", "StackId": "stack", "RequestId": "request"}
     if request != "Create":
         event["PhysicalResourceId"] = "as-created"
+    if request == "Update":
+        event["OldResourceProperties"] = properties | (before or {})
     response = answer_event(event, clients, make_attempts())
     assert response["PhysicalResourceId"] == event.get("PhysicalResourceId", "Logical")
-    assert len(json.dumps(response)) < 3_000, "the framework adds the ids, and 4,096 bytes are allowed"
+    assert response["Status"] == "SUCCESS"
+    assert len(json.dumps(response)) < 3_500, "real ids are longer, and 4,096 bytes are allowed"
     return response["Data"]["Result"]
 
 
@@ -161,10 +165,12 @@ def test_a_failed_part_spares_the_others_and_names_the_remedy(deployment, web):
     deployment.s3.put_object(Bucket=deployment.assets, Key="digits", Body=b"no archive")
     deployment.endpoint.reason = "out of memory \N{SNOWMAN}" * 1_000
     result = deployment.send("Create")
-    assert result.startswith(
-        f"INCOMPLETE, so run `{REMEDY}`. Missing: the sample digits (File is not a zip file); the small"
-    )
-    assert "the detector coco (version 1 of 'coco' is not promoted" in result
+    title, _, top, failed, digits, small, coco, _, remedy, bottom = result.splitlines()
+    assert (title, top, bottom, remedy) == ("INCOMPLETE", "!" * 72, "!" * 72, f"  {REMEDY}")
+    assert failed.startswith("THE SETUP HAS FAILED")
+    assert digits == "  - the sample digits (File is not a zip file)"
+    assert small.startswith("  - the small detector (")
+    assert coco.startswith("  - the detector coco (version 1 of 'coco' is not promoted")
     assert web.ask("/").status == 200
     assert read_served_pointer(deployment.models, "coco") is None
 
@@ -201,12 +207,23 @@ def test_properties_of_another_release_fail_no_stack(kind, request_type):
     assert REMEDY in result or (kind, request_type) == (OPERATOR_TYPE, "Delete")
 
 
-def test_the_handler_answers_the_event_of_the_framework():
+@pytest.mark.parametrize("status", [200, 500])
+def test_the_handler_uploads_its_response_or_has_lambda_repeat_the_event(monkeypatch, status):
     event = json.loads((ROOT / "tests" / "events" / "resources" / "setup.json").read_text())
+    uploads = []
+
+    def request(method, url, *, body, headers, **_):
+        uploads.append((method, url, headers, json.loads(body)))
+        return SimpleNamespace(status=status)
+
+    monkeypatch.setattr("urllib3.request", request)
     context = Context()
     context.get_remaining_time_in_millis = lambda: 720_000
-    response = runpy.run_path(str(find_handler("setup")))["handler"](event, context)
-    assert response == {"PhysicalResourceId": "SetupOperator", "Data": {"Result": "The account stays."}}
+    with nullcontext() if status == 200 else pytest.raises(RuntimeError, match="status 500"):
+        runpy.run_path(str(find_handler("setup")))["handler"](event, context)
+    ids = {name: event[name] for name in ("StackId", "RequestId", "LogicalResourceId", "PhysicalResourceId")}
+    response = ids | {"Status": "SUCCESS", "Data": {"Result": "The account stays."}}
+    assert uploads == [("PUT", event["ResponseURL"], {"Content-Type": ""}, response)]
 
 
 # --- attempts
@@ -271,9 +288,9 @@ def sign_in(pools):
     return pools.sign_in(FakeGateway())
 
 
-def invite(sign_in, address="ada@example.org", request="Create"):
+def invite(sign_in, address="ada@example.org", request="Create", was="former@example.org"):
     properties = {"address": address, "user_pool": sign_in.pool_id, "remedy": REMEDY}
-    return send(request, OPERATOR_TYPE, properties, lambda _: sign_in.idp)
+    return send(request, OPERATOR_TYPE, properties, lambda _: sign_in.idp, {"address": was})
 
 
 def list_people(sign_in):
@@ -290,6 +307,13 @@ def test_the_operator_gets_one_mail_and_outlives_the_resource(sign_in, pools):
     (mail,) = pools.mail.iterdir()
     assert password in mail.read_text()
     assert list_people(sign_in) == [("ada", "ada@example.org", True)]
+
+
+def test_an_update_with_the_same_address_brings_no_removed_operator_back(sign_in):
+    invite(sign_in)
+    sign_in.idp.admin_delete_user(UserPoolId=sign_in.pool_id, Username="ada")
+    assert "nobody was invited" in invite(sign_in, request="Update", was="ada@example.org")
+    assert list_people(sign_in) == []
 
 
 def test_the_owner_of_the_address_keeps_name_and_password(sign_in, pools):
