@@ -17,10 +17,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
-from aws_cdk import App, CfnOutput
+from aws_cdk import App
 
 from edgetrain import limits
 from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.naming import (
     DEPLOYING_VARIABLE,
     NEXT_STEP,
@@ -271,14 +272,12 @@ def add_stacks(
         edge=edge,
         endpoints=endpoints,
     )
-    # A user may deploy only up to the federated, the edge or the observability stack. So each of these has an output
-    # with the command that finishes such a deployment.
-    CfnOutput(federated, NEXT_STEP, value=make_setup_command(prefix))
-    command = make_setup_command(prefix, operator="NAME")
-    if setup_files is not None:
-        command += "  # only for another operator" if settings.setup.operator else "  # to sign in, you need an account"
-    for last in (edge, observability):
-        CfnOutput(last, NEXT_STEP, value=command)
+    # The CDK ends with the outputs of the last stack. The API's names a further command only if one is needed.
+    if setup_files is None or settings.setup.operator is None:
+        command = make_setup_command(prefix, operator="NAME")
+        add_outputs(edge, {NEXT_STEP: f"{command}  # to sign in, you need an account"})
+    command = make_setup_command(prefix)
+    add_outputs(observability, {NEXT_STEP: f"{command}  # adds what is missing, and shows the page and a first run"})
     nag.check(app)
 
 

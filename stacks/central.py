@@ -63,6 +63,7 @@ from edgetrain.deployment.constructs.encryption_key import allow_output_encrypti
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import PART, to_folder_name
 from edgetrain.deployment.constructs.migration import Migration
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.rounds import READS_BUDGETS
 from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
@@ -236,7 +237,7 @@ class CentralStack(Stack):
             self, workflow.state_machine, settings, storage=storage, target=target, layers=layers, lambdas=lambdas
         )
         migration.run_after(self, self.functions.values(), workflow.state_machine)
-        CfnOutput(self, FORMAT_OUTPUTS["central"], value=str(FORMAT))
+        add_outputs(self, {FORMAT_OUTPUTS["central"]: str(FORMAT)})
         arn = workflow.state_machine.state_machine_arn
         # Commands find an output by its exact name, so the logical id that the CDK would generate is overridden.
         CfnOutput(self, "CentralTrainingOutput", value=arn).override_logical_id("CentralTrainingArn")

@@ -11,12 +11,11 @@ Gateway calls the route's function.
 
 import json
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, Self, get_args
 
-from aws_cdk import CfnOutput, Stack
+from aws_cdk import Stack
 from aws_cdk import aws_apigatewayv2 as apigateway
 from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
@@ -28,6 +27,7 @@ from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.contracts.scopes import written
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import PART
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.naming import FORMAT_OUTPUTS
 from edgetrain.deployment.packaging.layers import LayerArchives
@@ -237,8 +237,9 @@ class EdgeStack(Stack):
                 layers=layers,
                 lambdas=lambdas,
             )
-            self._add_outputs(setup.results)
-        self._add_outputs(
+            add_outputs(self, setup.results)
+        add_outputs(
+            self,
             {
                 FORMAT_OUTPUTS["api"]: str(FORMAT),
                 "ApiId": api.api.api_id,
@@ -250,21 +251,16 @@ class EdgeStack(Stack):
                 "WebClientId": client.client_id,
                 "WebUrl": site.url,
                 "WebBucket": site.bucket.bucket_name,
-            }
+            },
         )
         if site.distribution is not None:
-            self._add_outputs({"DistributionId": site.distribution.distribution_id})
+            add_outputs(self, {"DistributionId": site.distribution.distribution_id})
 
     def _make_start_command(self, state_machine_arn: str) -> str:
         """Return the command of AWS's command line that starts a short run on the sample digits."""
         run_input = json.dumps(sample_input(RunInput))
         options = f"--region {self.region} --state-machine-arn {state_machine_arn} --input '{run_input}'"
         return f"aws stepfunctions start-execution {options}"
-
-    def _add_outputs(self, values: Mapping[str, str]) -> None:
-        """Add a CloudFormation output for each value, with exactly its name as the logical id."""
-        for name, value in values.items():
-            CfnOutput(self, f"{name}Output", value=value).override_logical_id(name)
 
 
 def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:

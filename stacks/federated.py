@@ -6,11 +6,12 @@ this stack, and passes it to the stacks of the API and of observability, which r
 
 from pathlib import Path
 
-from aws_cdk import CfnOutput, Stack
+from aws_cdk import Stack
 from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.rounds import DEFAULT_MEMORY, Rounds
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
@@ -70,5 +71,4 @@ class FederatedStack(Stack):
         self.mask_keeper = mask_keeper
         self.memory = memory
         # Commands find the state machine through these outputs.
-        for name, value in rounds.outputs().items():
-            CfnOutput(self, name, value=value)
+        add_outputs(self, rounds.outputs())

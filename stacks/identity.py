@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from aws_cdk import Aws, CfnOutput, Duration, Fn, RemovalPolicy, Stack
+from aws_cdk import Aws, Duration, Fn, RemovalPolicy, Stack
 from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
@@ -20,6 +20,7 @@ from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES
 from edgetrain.deployment.constructs.nag import acknowledge
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.physical_names import get_short_stack_id
 from edgetrain.errors import UsageError
 from stacks.settings import read_matching_setting
@@ -98,9 +99,7 @@ class IdentityStack(Stack):
             managed_login_version=cognito.ManagedLoginVersion.CLASSIC_HOSTED_UI,
         )
         self.identity = Identity(pool=pool, domain=domain, resource_server=server, scopes=scopes)
-        # An output's name is its logical id, which is fixed here because commands look these up by name.
-        CfnOutput(self, "UserPoolIdOutput", value=pool.user_pool_id).override_logical_id("UserPoolId")
-        CfnOutput(self, "SignInUrlOutput", value=domain.base_url()).override_logical_id("SignInUrl")
+        add_outputs(self, {"UserPoolId": pool.user_pool_id, "SignInUrl": domain.base_url()})
 
     def _create_user_pool(self, mfa: cognito.Mfa) -> cognito.UserPool:
         """Create the user pool. People cannot sign up: they are invited (`edgetrain users invite`).

@@ -141,10 +141,10 @@ class MaskKeeperStack(Stack):
         keeper.function.node.add_dependency(policy)
         if settings.asked_by is not None:
             keeper.function.add_permission("Application", principal=iam.AccountPrincipal(settings.asked_by))
+            # The application in that account takes this output as its `-c mask_keeper=ARN`.
+            CfnOutput(self, "KeeperArn", value=keeper.function.function_arn).override_logical_id("MaskKeeperArn")
         #: The ARN with which the application calls it.
         self.function_arn = keeper.function.function_arn
-        # An application in another account takes this output as its `-c mask_keeper=ARN`.
-        CfnOutput(self, "KeeperArn", value=self.function_arn).override_logical_id("MaskKeeperArn")
 
     def _create_key(self, role: iam.IRole) -> kms.Key:
         """Create a key that decrypts for only one role. Access for others would require a change of its policy."""

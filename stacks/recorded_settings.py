@@ -1,7 +1,8 @@
 """Record the settings of a deployment in its outputs, from which the next one repeats them (docs/adr/0011)."""
 
-from aws_cdk import CfnOutput, Stack
+from aws_cdk import Stack
 
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.naming import SETTING_OUTPUT
 from stacks.settings import KEYS
 
@@ -15,6 +16,6 @@ def record_settings(stack: Stack) -> None:
     for name in sorted(KEYS - {"prefix", "target"}):  # these two choose the deployment
         value = stack.node.try_get_context(name)
         if value or str(value) == "0":  # cdk.json may have the number
-            CfnOutput(stack, SETTING_OUTPUT + name.title().replace("_", ""), value=f"{name}={value}")
+            add_outputs(stack, {SETTING_OUTPUT + name.title().replace("_", ""): f"{name}={value}"})
             count += 1
-    CfnOutput(stack, f"{SETTING_OUTPUT}Count", value=str(count))
+    add_outputs(stack, {f"{SETTING_OUTPUT}Count": str(count)})

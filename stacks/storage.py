@@ -1,10 +1,11 @@
 """The stack of the resources that outlive all others. They are retained even if it is deleted."""
 
-from aws_cdk import CfnOutput, RemovalPolicy, Stack
+from aws_cdk import RemovalPolicy, Stack
 from aws_cdk import aws_kms as kms
 from constructs import Construct
 
 from edgetrain.deployment.constructs.encryption_key import EncryptionKey
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.storage import StorageResources
 
 
@@ -33,7 +34,4 @@ class StorageStack(Stack):
             key_usage=kms.KeyUsage.SIGN_VERIFY,
             removal_policy=RemovalPolicy.RETAIN,
         )
-        # An output has to be called exactly `name`. Its construct gets a suffix, because a resource such as a bucket
-        # may have that id.
-        for name, value in {**self.storage.outputs(), "PublisherKeyId": self.publisher.key_id}.items():
-            CfnOutput(self, f"{name}Name", value=value).override_logical_id(name)
+        add_outputs(self, {**self.storage.outputs(), "PublisherKeyId": self.publisher.key_id})

@@ -26,6 +26,8 @@ PREFIX: Final = re.compile(r"(?:[A-Za-z][A-Za-z0-9-]{0,11})?")
 OUTPUT_PREFIX: Final = "Edgetrain"
 #: The variable that names such a stack for clients, as the option `--stack` does.
 STACK_VARIABLE: Final = "EDGETRAIN_STACK"
+#: The output in which a stack of the application has the values that only commands read, as a JSON object.
+PACKED_OUTPUT: Final = "ForCommands"
 #: The output that names the command which finishes a deployment.
 NEXT_STEP: Final = "NextStep"
 #: Begins the storage stack's outputs that record the settings of the last deployment, each as `NAME=VALUE`.

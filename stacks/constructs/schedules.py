@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from aws_cdk import ArnFormat, CfnOutput, Duration, Stack
+from aws_cdk import ArnFormat, Duration, Stack
 from aws_cdk import aws_events as events
 from aws_cdk import aws_events_targets as targets
 from aws_cdk import aws_iam as iam
@@ -32,6 +32,7 @@ from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
 from edgetrain.common.shared_grants import READS_SHARING, READS_TASK_DEVICES
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
@@ -92,7 +93,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
         executions=(*_allow_executions(*runs), *_allow_executions(*promotions)),
     )
     signs = "yes" if routes.signs_rollouts else "no"
-    CfnOutput(routes.stack, "SchedulesRollOutOutput", value=signs).override_logical_id("SchedulesRollOut")
+    add_outputs(routes.stack, {"SchedulesRollOut": signs})
     return create_tick(
         routes.stack,
         NAME,
@@ -161,7 +162,7 @@ def create_central_schedules(
         lambdas=lambdas,
         output="RunCentralSchedules",
     )
-    CfnOutput(stack, "InstanceTypeOutput", value=settings.instance_type).override_logical_id("TrainingInstanceType")
+    add_outputs(stack, {"TrainingInstanceType": settings.instance_type})
     if settings.retrain is not None:
         event = events.RuleTargetInput.from_object({"time": events.EventField.time})
         call = targets.SfnStateMachine(_create_delivery(stack, tick, storage), input=event)

@@ -48,3 +48,15 @@ def test_protective_settings_are_found_without_the_record(settings: dict[str, st
     assert find_settings(templates) == settings | {"web_price_class": "200"}
     del templates[STORAGE]["Outputs"]
     assert find_settings(templates) == settings
+
+
+def test_a_setting_with_quotes_and_backslashes_is_read_as_it_was_given(tmp_path: Path) -> None:
+    from stacks.application import make_app
+    from stacks.recorded_settings import record_settings
+    from stacks.storage import StorageStack
+
+    settings = {"operator": "o'hara@example.org", "retrain": 'cron(0 3 ? * "\\=é" *)'}
+    app = make_app(outdir=str(tmp_path), context=settings)
+    record_settings(StorageStack(app, STORAGE))
+    app.synth()
+    assert find_settings(read_templates(Assembly(tmp_path))) == settings

@@ -12,7 +12,7 @@ from edgetrain.errors import UsageError
 from edgetrain.migrations.deployment.catalogue import FORMAT
 from edgetrain.server.api.openapi import document, text_of
 from stacks.project import PROJECT
-from tests.helpers.templates.functions import ACTING, PROVIDER, RECORDING, TICKS, UNTRACED
+from tests.helpers.templates.functions import ACTING, RECORDING, TICKS, UNTRACED
 from tests.helpers.templates.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text
 
 #: Route -> its key, its rate limit per second and its burst limit.
@@ -537,10 +537,9 @@ def test_a_function_may_do_what_its_route_does_and_nothing_else(aws: Assembly, r
 
 def test_every_function_has_a_role_of_its_own(aws: Assembly) -> None:
     roles = {name: text(function["Role"]) for name, function in properties(aws, "Lambda::Function").items()}
-    assert roles.pop(PROVIDER) == "${SetupProviderRole.Arn}"
     names = (*FUNCTIONS, "Setup")
     assert roles == {f"{name}Function": f"${{{name}FunctionRole.Arn}}" for name in names}
-    others = ("PromotionRole", "SetupProviderRole")
+    others = ("PromotionRole",)
     assert set(properties(aws, "IAM::Role")) == {*others, *(f"{name}FunctionRole" for name in names)}
 
 
@@ -695,7 +694,7 @@ def test_a_deployment_may_keep_every_function_from_signing(aws: Assembly, settle
         {f"{name}FunctionRole" for name in ("RollOutModel", "RunSchedules", "MigrationMigrate")},
         set(),
     )
-    assert settled.template(EDGE)["Outputs"]["SchedulesRollOut"]["Value"] == "no"
+    assert settled.outputs(EDGE)["SchedulesRollOut"] == "no"
     assert grants(settled.resources(EDGE, "AWS::IAM::Role")["RollOutModelFunctionRole"]) == expected(
         "RollOutModel", set()
     )
@@ -711,9 +710,7 @@ def test_another_kind_of_endpoint_may_take_the_place_of_this_one(aws: Assembly) 
 
 
 def test_the_outputs_name_what_a_client_needs(aws: Assembly) -> None:
-    declared = aws.template(EDGE)["Outputs"].items()
-    outputs = {name: text(output["Value"]) for name, output in declared}
-    assert outputs == {
+    assert aws.outputs(EDGE) == {
         "ApiFormat": str(FORMAT),
         "ApiId": "${HttpApi}",
         "ApiUrl": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",

@@ -201,9 +201,9 @@ def test_no_variable_holds_a_secret(aws: Assembly) -> None:
 
 def test_no_output_is_a_secret(aws: Assembly) -> None:
     for stack in STACKS:
-        for name, output in aws.template(stack).get("Outputs", {}).items():
+        for name in (*aws.template(stack)["Outputs"], *aws.outputs(stack)):
             assert not SECRET.search(name), f"{stack}: {name}"
-            assert "Secret" not in json.dumps(output["Value"]), f"{stack}: {name}"
+        assert "Secret" not in json.dumps(aws.template(stack)["Outputs"]), stack
 
 
 @pytest.mark.parametrize("stack", STACKS)

@@ -4,6 +4,7 @@ import json
 import os
 import time
 import zipfile
+from pathlib import Path
 
 import pytest
 
@@ -154,8 +155,17 @@ def test_a_new_account_needs_one_endpoint_and_no_cloudfront(small: Assembly) -> 
     assert client["CallbackURLs"] == client["LogoutURLs"] == ["http://localhost:4580/"]
 
 
+def test_the_readmes_deployment_prints_few_outputs_and_ends_with_what_to_do(tmp_path: Path) -> None:
+    assembly = synthesise(aws_target("x86_64"), tmp_path, operator="ada@example.org", endpoints="shared")
+    outputs = {stack: sorted(assembly.raw_template(stack)["Outputs"]) for stack in list_needed(assembly, MAIN_STACK)}
+    assert sum(map(len, outputs.values())) <= 30
+    # The CDK prints them in this order, and after them only the stack's ARN.
+    assert outputs[MAIN_STACK][-4:] == ["OperatorResult", "SetupResult", "StartRound", "WebUrl"]
+    assert "NextStep" not in outputs[MAIN_STACK]
+
+
 def test_the_next_deployment_finds_the_settings(small: Assembly) -> None:
-    outputs = {name: one["Value"] for name, one in small.raw_template("EdgetrainStorage")["Outputs"].items()}
+    outputs = small.outputs("EdgetrainStorage")
     assert make_plan((), outputs, parse_recorded_settings(outputs), added=(), given={}, reset=False).settings == SMALL
 
 

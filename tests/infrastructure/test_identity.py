@@ -70,9 +70,7 @@ def test_the_sign_in_page_has_an_address_that_no_other_deployment_has(aws: Assem
 
 
 def test_outputs(aws: Assembly) -> None:
-    outputs = {
-        name: output["Value"] for name, output in aws.template(IDENTITY)["Outputs"].items() if "Export" not in output
-    }
+    outputs = aws.outputs(IDENTITY)
     assert outputs.keys() == {"UserPoolId", "SignInUrl"}
     assert text(outputs["SignInUrl"]).startswith("https://")
     assert ".auth." in text(outputs["SignInUrl"])

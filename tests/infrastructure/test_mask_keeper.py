@@ -48,7 +48,7 @@ def test_a_deployment_can_do_without(without: Assembly) -> None:
     assert not (without.folder / f"{KEEPER}.template.json").exists()
     for stack in {*STACKS} - {KEEPER}:
         template = without.template(stack)
-        assert "MaskKeeper" not in template["Outputs"]
+        assert "MaskKeeper" not in without.outputs(stack)
         assert not re.search(r"MaskKeeper|MASK_KEEPER|masks\.bin", json.dumps(template["Resources"]))
 
 

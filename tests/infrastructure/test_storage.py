@@ -227,15 +227,12 @@ def test_the_stacks_are_split_by_lifetime(aws: Assembly) -> None:
 
 
 def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
-    storage, federated = (aws.template(stack)["Outputs"] for stack in (STORAGE, FEDERATED))
-    named = {name: text(output["Value"]) for name, output in storage.items() if "Export" not in output}
-    assert named == {name: f"${{{name}}}" for name in (*BUCKETS, "LedgerTable")} | {
+    assert aws.outputs(STORAGE) == {name: f"${{{name}}}" for name in (*BUCKETS, "LedgerTable")} | {
         "PublisherKeyId": "${PublisherKey}",
         "SettingCount": "0",
     }
-    own = {name: text(output["Value"]) for name, output in federated.items()}
     machine = "TrainingFederatedTraining"
-    assert own == {
+    assert aws.outputs(FEDERATED) == {
         "StateMachineArn": f"${{{machine}}}",
         "NoiseRoleArn": "${NoiseRole.Arn}",
         "MaskKeeper": "${KeepMasksFunction.Arn}",
@@ -244,6 +241,4 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "ServerMemorySize": "1769",
         "Release": __version__,
         "RoundsFormat": str(FORMAT),
-        "ExportsOutputFnGetAttMigrationMigrateFunction453E6E21Arn9FD90711": "${MigrationMigrateFunction.Arn}",
-        "NextStep": "edgetrain setup --cloud aws",
     }

@@ -5,7 +5,6 @@ from typing import Any
 import pytest
 
 from edgetrain.deployment.targets import host_target
-from tests.helpers.templates.functions import PROVIDER
 from tests.helpers.templates.reading import EDGE, FEDERATED, IDENTITY, INFERENCE, OBSERVABILITY, STORAGE, Assembly
 
 #: Stacks with functions.
@@ -65,10 +64,9 @@ def test_a_function_is_of_its_target(aws_arm64: Assembly, host: Assembly) -> Non
         (aws_arm64, "python3.14", "arm64"),
         (host, host_target().runtime, host_target().architecture),
     ):
-        assert assembly.template(FEDERATED)["Outputs"]["Architecture"]["Value"] == architecture
+        assert assembly.outputs(FEDERATED)["Architecture"] == architecture
         for stack in WITH_FUNCTIONS:
-            functions = assembly.resources(stack, "AWS::Lambda::Function")
-            for function in (functions[name] for name in functions.keys() - {PROVIDER}):
+            for function in assembly.resources(stack, "AWS::Lambda::Function").values():
                 assert function["Properties"]["Runtime"] == runtime
                 assert function["Properties"]["Architectures"] == [architecture]
             for layer in assembly.resources(stack, "AWS::Lambda::LayerVersion").values():

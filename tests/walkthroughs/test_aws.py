@@ -30,7 +30,7 @@ from edgetrain.deployment import process
 from edgetrain.deployment.targets import AWS_PYTHON
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, read_stacks
+from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, parse_recorded_settings, read_stacks
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.runs.records import read_run
 from localcloud.cognito.mail import MAIL
@@ -181,12 +181,42 @@ def test_cdk_deploy_upgrades_the_last_release_and_fills_what_it_can(reader: Read
     printed = reader.run(f"{without_hub} npx cdk deploy EdgetrainEdge {APPROVED}")
     assert "the templates will not bring the detector coco" in printed
     outputs = parse_outputs(printed)
-    remedy = re.fullmatch(r"INCOMPLETE, so run `(.+)`\. Missing: the detector coco \([^;]*", outputs["SetupResult"])[1]
+    assert outputs["SetupResult"] == "INCOMPLETE"
+    remedy = re.search(r"not added:\n  - the detector coco \(.*\nTo finish it, run:\n  (.+)\n!!!", printed)[1]
     assert read_users_objects(account) == before
     assert read_site_file(account, "index.html") != b"0.7"
     detect(outputs["WebUrl"], password, reader.folder.parent)
     assert "Task coco detects" in reader.run(remedy)
     assert "version 2" in reader.run("edgetrain federate --task digits --rounds 1 --cloud aws")
+
+
+@pytest.mark.timeout(1_500)
+def test_an_upgrade_keeps_the_settings_and_the_page_and_invites_nobody(reader: Reader, account: Connection) -> None:
+    """Release 0.8 has other outputs, and the CDK's provider framework in front of its function `Setup`."""
+    (reader.folder / "node_modules").symlink_to(ROOT / "node_modules")
+    settings = "-c operator=ada@example.org -c endpoints=no -c keep_images=never -c idle_poll_seconds=120"
+    earlier = check_out_release(reader, "0.8")
+    earlier.run(f"npx cdk bootstrap && npx cdk deploy EdgetrainEdge {APPROVED} {settings}")
+    before = read_stacks(account)[1]
+    people = account.client("cognito-idp")
+    people.admin_delete_user(UserPoolId=before["UserPoolId"], Username="ada")
+    account.client("s3").put_object(Bucket=before["WebBucket"], Key="index.html", Body=b"0.8")
+
+    printed = reader.run(f"npx cdk deploy EdgetrainEdge {APPROVED}")
+    assert list(parse_outputs(printed))[-4:] == ["OperatorResult", "SetupResult", "StartRound", "WebUrl"]
+    stacks, after = read_stacks(account)
+    assert after["SetupResult"].startswith("Complete")
+    assert parse_recorded_settings(after) == parse_recorded_settings(before) != {}
+    kept = ("ApiUrl", "WebUrl", "SignInUrl", "DataBucket", "LedgerTable", "PublisherKeyId", "StateMachineArn")
+    assert [after[name] for name in kept] == [before[name] for name in kept]
+    assert b"<title>" in read_site_file(account, "index.html")
+    assert (people.list_users(UserPoolId=after["UserPoolId"])["Users"], len(read_mails(reader))) == ([], 1)
+    # A failure of the clean-up does not fail a stack.
+    history = account.client("cloudformation").get_paginator("describe_stack_events")
+    events = [one for stack in stacks for one in history.paginate(StackName=stack).search("StackEvents")]
+    assert [one for one in events if one["ResourceStatus"].endswith("_FAILED")] == []
+    assert "version 1" in reader.run("edgetrain federate --task digits --rounds 1 --cloud aws")
+    assert "may not read its data" in earlier.run("! edgetrain deploy --yes")
 
 
 @pytest.mark.timeout(1_200)
@@ -196,6 +226,7 @@ def test_the_guided_way_from_an_empty_account_to_a_round_and_a_detection_and_bac
     (printed,) = replace(reader, section="The guided way").follow(instead={"deploy": "deploy --yes"}).values()
     assert re.search(r"^The deployment works: (\d+) of \1 checks are ok", printed, re.MULTILINE), printed
     lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))
+    assert lines["First run"] == "edgetrain federate --task digits --rounds 3 --cloud aws"
     assert lines["Input"] in reader.page.read_text()
     assert "To add central training, run `edgetrain deploy EdgetrainCentral`." in printed
     assert sorted(read_stacks(account)[0]) == sorted(set(STACKS) - set(LATER_STACKS))
@@ -203,8 +234,7 @@ def test_the_guided_way_from_an_empty_account_to_a_round_and_a_detection_and_bac
     detect(lines["Web app"], lines["Operator"].split()[-1], reader.folder.parent, "coco")
     assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 1
     functions = account.client("lambda").list_functions()["Functions"]
-    runtimes = {one["Runtime"] for one in functions if one["Handler"] != "framework.onEvent"}
-    assert runtimes == {"python3.14"}
+    assert {one["Runtime"] for one in functions} == {"python3.14"}
     deployment = Deployment(lambda: account, SILENT)
     deployment.models.promote("digits")
     assert deployment.predict("digits", ROOT / "examples" / "seven.json").classes == ("7",)

@@ -138,6 +138,7 @@ def deploy(
                 steps.deploy()
                 steps.set_up(setup_options)
                 steps.check_result()
+                steps.conclude(wants_coco=coco and "--no-coco" not in setup_options)
         except KeyboardInterrupt as error:
             raise Interrupted(
                 "interrupted: CloudFormation finishes a stack that it has begun; repeat the command to continue"

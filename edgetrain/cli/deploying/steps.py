@@ -24,14 +24,19 @@ from edgetrain.cli.deploying.typed_command import list_context_options
 from edgetrain.cli.doctor import account, machine
 from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.npm import npm_package
+from edgetrain.contracts import RunInput
+from edgetrain.contracts.sample_inputs import SAMPLE_TASK, sample_input
 from edgetrain.deployment.naming import DEPLOYING_VARIABLE, prefix_of
 from edgetrain.deployment.targets import TARGET_VARIABLE
 from edgetrain.errors import DeploymentFailed
 from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.doctor.examination import examine
 from edgetrain.sdk.doctor.findings import Finding, fail
 from edgetrain.sdk.documents import DoctorFinding
+from edgetrain.sdk.models.first_detectors import serve_coco
+from edgetrain.server.state.current_task import find_index
 from edgetrain.storage.executions import StepFunctionsExecutions
 
 #: The application is synthesised once, into this folder. `cdk bootstrap` and `cdk deploy` would each repeat that.
@@ -177,6 +182,25 @@ class Steps:
             raise DeploymentFailed("the application is deployed and set up, but the checks above have failed")
         passed = sum(finding.level == "ok" for finding in document.findings)
         console.result(f"The deployment works: {passed} of {len(document.findings)} checks are ok.")
+
+    def conclude(self, *, wants_coco: bool) -> None:
+        """Print the page's address and the command for a round. Raise `DeploymentFailed` if a wanted part is missing.
+
+        That can only be the detector coco, because `edgetrain setup` goes on without it and fails for any other.
+        """
+        federation = connect(self.connection)
+        console.result(f"\n{'Web app:':<15}{federation.outputs.require('web_url')}/")
+        if find_index(federation.data, SAMPLE_TASK) is not None:
+            options = [word for name, value in sample_input(RunInput).items() for word in (f"--{name}", str(value))]
+            console.result(f"{'First run:':<15}{shlex.join(['edgetrain', 'federate', *options, *self.cloud_options])}")
+        # This only looks, and downloads nothing.
+        coco = serve_coco(self.connection, federation, console.note, is_wanted=False)
+        if wants_coco and coco.state in ("skipped", "failed"):
+            remedy = shlex.join(["edgetrain", "setup", "--coco", *self.cloud_options])
+            raise DeploymentFailed(
+                f"all else works, but the detector coco is missing: see above, and run `{remedy}`; "
+                "or deploy with -c coco=no"
+            )
 
     def _run_cdk(self, *words: str, **variables: str) -> bool:
         """Run the CDK's command line in the confirmed account and region, and return whether it has succeeded.

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from aws_cdk import CfnOutput, Duration
+from aws_cdk import Duration
 from aws_cdk import aws_events as events
 from aws_cdk import aws_events_targets as targets
 from aws_cdk import aws_iam as iam
@@ -15,6 +15,7 @@ from edgetrain.common.grants import Access
 from edgetrain.common.layer_names import Extra
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.outputs import add_outputs
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 
@@ -75,7 +76,5 @@ def create_tick(
         tick.function, event=events.RuleTargetInput.from_object({}), retry_attempts=0, max_event_age=INTERVAL
     )
     events.Rule(scope, f"{name}Tick", schedule=events.Schedule.rate(INTERVAL), targets=[call])
-    name_output = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
-    # The output needs this exact name, but the function's construct already has the id `<name>Function`.
-    name_output.override_logical_id(f"{output or name}Function")
+    add_outputs(scope, {f"{output or name}Function": tick.function.function_name})
     return tick

@@ -20,7 +20,7 @@ from edgetrain.common.application.places import application_dir
 from edgetrain.deployment.naming import SETTING_OUTPUT, prefix_of
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, parse_recorded_settings
+from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, parse_recorded_settings, unpack_outputs
 from edgetrain.storage.failures import code_of
 
 STORAGE: Final = "EdgetrainStorage"
@@ -73,7 +73,7 @@ def _fetch_template(client: Any, stack: str) -> Mapping[str, Any]:
 def find_settings(templates: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
     """Return the settings that these templates show. Their keys are the stacks' names without a prefix."""
     storage = templates.get(STORAGE, {})
-    outputs = {name: str(output["Value"]) for name, output in storage.get("Outputs", {}).items()}
+    outputs = unpack_outputs({name: _drop_references(one["Value"]) for name, one in storage.get("Outputs", {}).items()})
     recorded = parse_recorded_settings(outputs) if f"{SETTING_OUTPUT}Count" in outputs else _find_recovery_days(storage)
     texts = {stack: json.dumps(template, sort_keys=True, ensure_ascii=False) for stack, template in templates.items()}
     # A keeper's stack outlives its use, and then says nothing about the deployment.
@@ -92,6 +92,16 @@ def _find_recovery_days(storage: Mapping[str, Any]) -> dict[str, str]:
     buckets = [resource for name, resource in storage.get("Resources", {}).items() if name.startswith("ModelsBucket")]
     days = re.findall(r'"NoncurrentDays": (\d+)', json.dumps(buckets))
     return {"recovery_days": max(days, key=int)} if days else {}
+
+
+def _drop_references(value: Any) -> str:
+    """Return the text of a template's value, without the names of resources, which only CloudFormation knows."""
+    match value:
+        case {"Fn::Join": [str(separator), parts]}:
+            return separator.join(map(_drop_references, parts))
+        case dict():
+            return ""
+    return str(value)
 
 
 def choose_kept(

@@ -1,13 +1,15 @@
 """Read the CloudFormation outputs of the deployed application, by which the SDK finds all its resources.
 
-`read_outputs` joins the outputs of all stacks into one mapping, which is called `flat` in this package. `Outputs` has
-the usual ones as fields. A missing output means that its stack is not deployed, and `require` says how to deploy it.
+`read_outputs` joins the outputs of all stacks into one mapping, which is called `flat` in this package. It has the
+members of each stack's `PACKED_OUTPUT` as if they were outputs, too. `Outputs` has the usual ones as fields. A missing
+output means that its stack is not deployed, and `require` says how to deploy it.
 
 A connection may instead name the user's own stack, which contains the construct `edgetrain.cdk.FederatedTraining`. Only
 that stack is then read. `prefix_of` returns the optional prefix of the application's stack names, from the environment,
 with which one account can hold several deployments.
 """
 
+import json
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,6 +23,7 @@ from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.naming import (
     FORMAT_OUTPUTS,
     OUTPUT_PREFIX,
+    PACKED_OUTPUT,
     RELEASE_OUTPUT,
     SETTING_OUTPUT,
     SHARED_ENDPOINT,
@@ -142,6 +145,13 @@ class Outputs:
         return value
 
 
+def unpack_outputs(outputs: Mapping[str, str]) -> dict[str, str]:
+    """Return the outputs of one of the application's stacks, with the members of the packed one in its place."""
+    unpacked = dict(outputs)
+    members: dict[str, str] = json.loads(unpacked.pop(PACKED_OUTPUT, "{}"))
+    return unpacked | members
+
+
 def parse_endpoints(flat: Mapping[str, str]) -> dict[str, str]:
     """Return task -> name of its own endpoint."""
     # The output `<Id>Endpoint` names an endpoint. Its task is the id in lower case, unless `<Id>Task` names another.
@@ -260,17 +270,13 @@ def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str
     """
     own_stack = connection.stack
     stacks = tuple(_stacks(connection.client("cloudformation"), stack_names() if own_stack is None else (own_stack,)))
-    outputs = {
-        output["OutputKey"]: output["OutputValue"]
-        for stack in stacks
-        for output in stack.get("Outputs", [])
-        if not output["OutputKey"].startswith(BETWEEN_STACKS)
-    }
-    # The user's stack may have other outputs, so the construct gives its own a prefix.
-    if own_stack is not None:
-        outputs = {
-            name.removeprefix(OUTPUT_PREFIX): outputs[name] for name in outputs if name.startswith(OUTPUT_PREFIX)
-        }
+    if own_stack is None:
+        every = (pair for stack in stacks for pair in unpack_outputs(_list_outputs(stack)).items())
+        outputs = {name: value for name, value in every if not name.startswith(BETWEEN_STACKS)}
+    else:
+        # The user's stack may have other outputs, so the construct gives its own a prefix.
+        every = (pair for stack in stacks for pair in _list_outputs(stack).items())
+        outputs = {name.removeprefix(OUTPUT_PREFIX): value for name, value in every if name.startswith(OUTPUT_PREFIX)}
         if "StateMachineArn" not in outputs:
             why = "has no edgetrain.cdk.FederatedTraining" if stacks else f"does not exist in {connection.place()}"
             raise NotDeployed(
@@ -282,7 +288,11 @@ def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str
 def stack_outputs(connection: "Connection", name: str) -> dict[str, str]:
     """Return the outputs of one stack; none if it does not exist. Raises `CloudNotRunning` as `read_stacks` does."""
     stacks = _stacks(connection.client("cloudformation"), (name,))
-    return {output["OutputKey"]: output["OutputValue"] for stack in stacks for output in stack.get("Outputs", [])}
+    return {key: value for stack in stacks for key, value in _list_outputs(stack).items()}
+
+
+def _list_outputs(stack: "StackTypeDef") -> dict[str, str]:
+    return {output["OutputKey"]: output["OutputValue"] for output in stack.get("Outputs", [])}
 
 
 def _stacks(cloudformation: "CloudFormationClient", names: Sequence[str]) -> "Iterator[StackTypeDef]":

@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from edgetrain.sdk.cloud.outputs import unpack_outputs
 from tests.helpers.project import ROOT
 
 SNAPSHOTS = ROOT / "tests" / "infrastructure" / "snapshots"
@@ -29,6 +30,8 @@ EXPORT = re.compile(
     r"^Edgetrain(?:Storage|Identity|Federated|MaskKeeper):ExportsOutput(?:FnGetAtt|Ref)([A-Za-z]+?)[0-9A-F]{8}(Arn|EndpointName|Name)?[0-9A-F]{8}$"
 )
 LOGICAL = re.compile(r"^([A-Za-z0-9]+?)[0-9A-F]{8}$")
+#: The one logical id that does not follow its construct's path (stacks/constructs/setup.py).
+SETUP_FUNCTION = "SetupProviderframeworkonEvent09205E6E"
 
 
 @dataclass(frozen=True)
@@ -51,6 +54,11 @@ class Assembly:
         """Return short logical id -> resource."""
         found = self.template(stack)["Resources"]
         return {short(name): resource for name, resource in found.items() if resource["Type"] == kind}
+
+    def outputs(self, stack: str) -> dict[str, str]:
+        """Return a stack's values as commands see them, with references as `${...}`."""
+        declared = self.template(stack)["Outputs"].items()
+        return unpack_outputs({name: text(one["Value"]) for name, one in declared if "Export" not in one})
 
     def definition(self, stack: str = FEDERATED) -> dict[str, Any]:
         """Return the definition of the stack's state machine, with references as `${...}`."""
@@ -79,6 +87,8 @@ def follow_look_ups(template: dict[str, Any], read_template: Callable[[str], dic
 
 
 def short(logical_id: str) -> str:
+    if logical_id == SETUP_FUNCTION:
+        return "SetupFunction"
     match = LOGICAL.match(logical_id)
     return match.group(1) if match else logical_id
 

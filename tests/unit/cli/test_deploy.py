@@ -16,8 +16,9 @@ from edgetrain.common.whole_files import write_files
 from edgetrain.deployment.endpoint_updates import EndpointChoice
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import parse_recorded_settings
+from edgetrain.sdk.cloud.outputs import Outputs, parse_recorded_settings
 from edgetrain.sdk.doctor.findings import fail, ok, warn
+from edgetrain.sdk.models.first_detectors import CocoOutcome
 from edgetrain.storage.executions import Execution
 
 EARLIER = {"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s", "ObjectsEndpoint": "o", "DetectionEndpoint": "d"}
@@ -85,6 +86,8 @@ def world(monkeypatch, tmp_path):
     made.folder = tmp_path / "application"
     made.environments = {}
     made.last = {}
+    made.coco = "live"
+    made.digits = "imported"
     made.context_file = made.folder / "cdk.context.json"
     empty = dict.fromkeys(("app.py", "stacks/application.py"), b"")
     write_files(made.folder, {"package.json": b'{"name": "edgetrain"}', "cdk.json": b'{"context": {}}', **empty})
@@ -115,7 +118,38 @@ def world(monkeypatch, tmp_path):
     monkeypatch.setattr(steps, "subprocess", SimpleNamespace(run=run))
     monkeypatch.setattr(steps.StepFunctionsExecutions, "list_running", lambda _: made.running)
     monkeypatch.setattr(steps, "examine", lambda *_: SimpleNamespace(healthy=made.healthy, findings=[]))
+    outputs = Outputs("data", "runs", "models", "table", "machine", web_url="https://page.example")
+    monkeypatch.setattr(steps, "connect", lambda _: SimpleNamespace(outputs=outputs, data=None))
+    monkeypatch.setattr(steps, "find_index", lambda *_: made.digits)
+    monkeypatch.setattr(steps, "serve_coco", lambda *_, **__: CocoOutcome(made.coco))
     return made
+
+
+def test_it_ends_with_the_page_and_the_command_for_a_round(edgetrain_, world):
+    page = "Web app:       https://page.example/"
+    run = "First run:     edgetrain federate --task digits --rounds 3 --cloud aws"
+    assert edgetrain_("deploy", "--yes").stdout.splitlines()[-2:] == [page, run]
+    world.digits = None
+    assert edgetrain_("deploy", "--yes").stdout.splitlines()[-1] == page
+
+
+@pytest.mark.parametrize(
+    ("typed", "state", "code"),
+    [
+        ("--coco", "skipped", 1),
+        ("--coco", "failed", 1),
+        ("--coco", "name_taken", 0),
+        ("--coco", "no_endpoint", 0),
+        ("--no-coco", "skipped", 0),
+        ("-c coco=no", "skipped", 0),
+    ],
+)
+def test_it_fails_at_its_end_if_the_wanted_detector_is_missing(edgetrain_, world, monkeypatch, typed, state, code):
+    monkeypatch.delenv("EDGETRAIN_COCO", raising=False)
+    world.coco = state
+    outcome = edgetrain_("deploy", "--yes", *typed.split())
+    assert (outcome.code, "`edgetrain setup --coco --cloud aws`" in outcome.stderr) == (code, bool(code))
+    assert "https://page.example/" in outcome.stdout
 
 
 def test_it_names_account_region_and_price_and_needs_an_answer(edgetrain_, world):

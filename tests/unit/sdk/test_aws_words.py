@@ -160,6 +160,17 @@ def test_outputs_of_all_stacks_without_references_between_stacks():
     }
 
 
+def test_the_packed_outputs_of_several_stacks_are_unpacked():
+    client, stub = stubbed("cloudformation")
+    answers(
+        stub,
+        stack("EdgetrainStorage", LedgerTable="t", ForCommands='{"DataBucket": "d", "SettingCount": "0"}'),
+        stack("EdgetrainEdge", ForCommands='{"ApiId": "a"}'),
+    )
+    flat = read_outputs(SimpleNamespace(stack=None, client=lambda _: client))
+    assert flat == {"LedgerTable": "t", "DataBucket": "d", "SettingCount": "0", "ApiId": "a"}
+
+
 def test_a_stack_that_is_not_there_adds_nothing():
     client, stub = stubbed("cloudformation")
     answers(stub, stack("EdgetrainFederated"))
