@@ -8,7 +8,7 @@ from stacks.settings import KEYS
 
 
 def record_settings(stack: Stack) -> None:
-    """Add an output for each setting that is given, and one with their number.
+    """Publish a value for each setting that is given, and one with their number.
 
     The number distinguishes a deployment without settings from one that has not recorded them.
     """
