@@ -27,7 +27,7 @@ def differences(one: Any, other: Any, path: str = "") -> set[str]:
 
 def allowed(assembly: Assembly, stack: str) -> set[str]:
     """Return the paths that may differ: content and runtime of layers, runtime and architecture of functions."""
-    paths = {"/Outputs/Architecture/Value"}
+    paths = {"/Outputs/Architecture"}
     for name, resource in assembly.template(stack)["Resources"].items():
         properties = f"/Resources/{name}/Properties"
         match resource["Type"]:
@@ -47,7 +47,7 @@ def test_targets_differ_only_in_the_functions_platform(
 ) -> None:
     compared: Assembly = request.getfixturevalue(other)
     for stack in WITH_FUNCTIONS:
-        found = differences(aws.template(stack), compared.template(stack))
+        found = differences(*(one.template(stack) | {"Outputs": one.outputs(stack)} for one in (aws, compared)))
         assert found - allowed(aws, stack) == set()
         assert found, "the layers of two targets have other hashes"
     for stack in (STORAGE, IDENTITY, INFERENCE, OBSERVABILITY):
