@@ -22,6 +22,8 @@ from tests.helpers.templates.reading import CENTRAL, FEDERATED, SITES, Assembly
 REGIONS: Final = ("us-east-1", "eu-central-1")
 #: Dependencies that CloudFormation would infer: the CDK writes all of them.
 IGNORED: Final = ("W3005",)
+#: This output repeats an import on purpose: commands find the keeper there, whichever stack or account has it.
+REPEATED_IMPORT: Final = ("W6001", "Outputs", "ForCommands")
 VALIDATOR: Final = PROJECT / "node_modules" / ".bin" / "asl-validator"
 PSEUDO: Final = {"${AWS::Partition}": "aws", "${AWS::Region}": "us-east-1", "${AWS::AccountId}": "123456789012"}
 
@@ -46,6 +48,7 @@ def _of_templates(assembly: Assembly) -> list[str]:
         f"{path.name}: {match.rule.id} {match.message} ({'/'.join(map(str, match.path or ()))})"
         for path in sorted(assembly.folder.glob("*.template.json"))
         for match in cfnlint.api.lint(path.read_text(), config=config)
+        if (match.rule.id, *(match.path or ())[:2]) != REPEATED_IMPORT
     ]
 
 
