@@ -5,7 +5,6 @@ from typing import Any
 import pytest
 
 from edgetrain.deployment.targets import host_target
-from tests.helpers.templates.functions import PROVIDER
 from tests.helpers.templates.reading import EDGE, FEDERATED, IDENTITY, INFERENCE, OBSERVABILITY, STORAGE, Assembly
 
 #: Stacks with functions.
@@ -28,7 +27,7 @@ def differences(one: Any, other: Any, path: str = "") -> set[str]:
 
 def allowed(assembly: Assembly, stack: str) -> set[str]:
     """Return the paths that may differ: content and runtime of layers, runtime and architecture of functions."""
-    paths = {"/Outputs/Architecture/Value"}
+    paths = {"/Outputs/Architecture"}
     for name, resource in assembly.template(stack)["Resources"].items():
         properties = f"/Resources/{name}/Properties"
         match resource["Type"]:
@@ -48,7 +47,7 @@ def test_targets_differ_only_in_the_functions_platform(
 ) -> None:
     compared: Assembly = request.getfixturevalue(other)
     for stack in WITH_FUNCTIONS:
-        found = differences(aws.template(stack), compared.template(stack))
+        found = differences(*(one.template(stack) | {"Outputs": one.outputs(stack)} for one in (aws, compared)))
         assert found - allowed(aws, stack) == set()
         assert found, "the layers of two targets have other hashes"
     for stack in (STORAGE, IDENTITY, INFERENCE, OBSERVABILITY):
@@ -65,10 +64,9 @@ def test_a_function_is_of_its_target(aws_arm64: Assembly, host: Assembly) -> Non
         (aws_arm64, "python3.14", "arm64"),
         (host, host_target().runtime, host_target().architecture),
     ):
-        assert assembly.template(FEDERATED)["Outputs"]["Architecture"]["Value"] == architecture
+        assert assembly.outputs(FEDERATED)["Architecture"] == architecture
         for stack in WITH_FUNCTIONS:
-            functions = assembly.resources(stack, "AWS::Lambda::Function")
-            for function in (functions[name] for name in functions.keys() - {PROVIDER}):
+            for function in assembly.resources(stack, "AWS::Lambda::Function").values():
                 assert function["Properties"]["Runtime"] == runtime
                 assert function["Properties"]["Architectures"] == [architecture]
             for layer in assembly.resources(stack, "AWS::Lambda::LayerVersion").values():

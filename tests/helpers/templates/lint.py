@@ -23,7 +23,7 @@ REGIONS: Final = ("us-east-1", "eu-central-1")
 #: Dependencies that CloudFormation would infer: the CDK writes all of them.
 IGNORED: Final = ("W3005",)
 #: This output repeats an import on purpose: commands find the keeper there, whichever stack or account has it.
-REPEATED_IMPORT: Final = ("W6001", "Outputs", "MaskKeeper")
+REPEATED_IMPORT: Final = ("W6001", "Outputs", "ForCommands")
 VALIDATOR: Final = PROJECT / "node_modules" / ".bin" / "asl-validator"
 PSEUDO: Final = {"${AWS::Partition}": "aws", "${AWS::Region}": "us-east-1", "${AWS::AccountId}": "123456789012"}
 
