@@ -184,6 +184,15 @@ fuzz: $(PACKAGES) ## fuzz all readers for an hour (MINUTES=60, SEED=1, TARGETS='
 test-lowest: $(INSTALLED) ## install the wheel with the lowest versions that pyproject.toml allows, and test it (CI tests the newest)
 	$(BIN)/python -m pytest tests/walkthroughs/test_wheel.py --lowest-versions
 
+.PHONY: test-newest-cdk
+# The CDK's packages are put in front of the locked ones. The command line gets no credentials, and so calls no account.
+NEWEST_CDK := $(CURDIR)/build/newest-cdk
+test-newest-cdk: $(PACKAGES) $(NPM) ## run `cdk ls` with the newest CDK library that pyproject.toml allows, and the pinned command line
+	rm -rf "$(NEWEST_CDK)"
+	sed -nE 's/^  "((aws-cdk|cdk-nag|constructs)[^;"]*);.*/\1/p' pyproject.toml | $(UV) pip install --python $(BIN)/python --upgrade --target "$(NEWEST_CDK)" -r -
+	unset $$(env | grep -oE '^AWS_[A-Z_]+'); AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null AWS_EC2_METADATA_DISABLED=true \
+		EDGETRAIN_DEPLOYING=yes PYTHONPATH="$(NEWEST_CDK)" $(NODE) npx cdk ls -c target=host --output "$(NEWEST_CDK)/cdk.out"
+
 .PHONY: test-aws
 test-aws: $(INSTALLED) ## test in your AWS account: deploy, test, delete everything (asks first; ARGS='--help')
 	$(BIN)/python -m tests.account $(ARGS)

@@ -8,10 +8,10 @@ from typing import Final
 
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.federation import connect_registry
 from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.models.pretrained import import_pretrained
+from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.users.accounts import add_machine
 from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.sdk.users.tokens import fetch_token
@@ -42,7 +42,7 @@ def deployed_cloud(folder: Path) -> Iterator[DeployedApi]:
     with fresh_cloud(folder / "cloud") as running:
         deploy_application(running.endpoint, only=STACKS)
         connection = Connection.embedded(running.endpoint)
-        import_pretrained(connect_registry(connection))
+        Deployment(lambda: connection, SILENT).models.import_pretrained()
         add_machine(connect_sign_in(connection), MACHINE, ("detect", "predict"))
         outputs = read_outputs(connection)
         lift_limits(connection, outputs["ApiId"], *ROUTES)

@@ -335,7 +335,7 @@ def _advise_on_stacks(app: App, prefix: str) -> None:
     # `edgetrain deploy` sets this variable, and needs no advice.
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:
         sys.stderr.write(
-            f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. "
+            f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, an endpoint, the API and the web app. "
             "`--all` adds an image of 1.7 GB for central training, and alarms that cost money. "
             "`edgetrain deploy` does all steps.\n"
         )

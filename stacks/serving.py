@@ -3,13 +3,13 @@
 A task either has its *own* endpoint, or is served by the *shared* one. `stacks/application.py` calls
 `read_serving_settings`, and `stacks/inference.py` creates the endpoints from the result.
 
--c serve=objects,detection        the tasks with their own endpoint, comma separated
+-c serve=pumps,fans               the tasks with their own endpoint, comma separated; by default none
 -c instance_type=ml.c5.large      their endpoints run on instances, billed by time;
                                   by default serverless, billed by request
 -c shared_instance_type=...       the same for the shared endpoint
 -c serverless_memory=3072         the memory of each serverless container, in MB
 -c serverless_concurrency=3       concurrent requests to each endpoint
--c endpoints=shared               only the shared one, unless `serve` names tasks
+-c endpoints=yes                  `objects` and `detection` have their own, unless `serve` names tasks
 -c endpoints=no                   none at all, for an account without their quota
 -c image_uri=...                  a ready container image, so that none is built (does not need Docker)
 

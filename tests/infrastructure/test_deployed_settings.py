@@ -22,9 +22,11 @@ OWN_KEEPER = {
     "mask_keeper": "111122223333",
     "mask_keeper_min_clients": "5",
     "alarm_email": "alarms@example.org",
+    "endpoints": "yes",
 }
 OTHER_KEEPER = {
     "recovery_days": "7",
+    "serve": "my-pumps,objects",
     "mask_keeper": "arn:aws:lambda:eu-west-1:111122223333:function:Keeper",
     "alarm_topic_arn": "arn:aws:sns:eu-west-1:111122223333:alarms",
 }

@@ -151,6 +151,7 @@ def test_three_steps_a_second_deployment_and_its_end(reader: Reader, account: Co
     reader.run(
         "edgetrain data import --task digits --clients 3 --cloud aws && edgetrain models promote digits --cloud aws"
     )
+    assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 1
     before = read_users_objects(account)
     # Other endpoints change the properties of `Setup`, so that it runs again. The operator gets no second mail.
     outputs = parse_outputs(reader.run(f"npx cdk deploy EdgetrainEdge {APPROVED} -c serve=objects"))
@@ -180,6 +181,8 @@ def test_cdk_deploy_upgrades_the_last_release_and_fills_what_it_can(reader: Read
     without_hub = f"HF_HUB_OFFLINE=1 HF_HOME={reader.folder}/hub XDG_CACHE_HOME={reader.folder}/cache"
     printed = reader.run(f"{without_hub} npx cdk deploy EdgetrainEdge {APPROVED}")
     assert "the templates will not bring the detector coco" in printed
+    assert "the deployed settings stay: endpoints=yes." in printed
+    assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 3
     outputs = parse_outputs(printed)
     remedy = re.fullmatch(r"INCOMPLETE, so run `(.+)`\. Missing: the detector coco \([^;]*", outputs["SetupResult"])[1]
     assert read_users_objects(account) == before
@@ -228,7 +231,7 @@ def test_without_cloudfront_all_else_works_and_the_settings_stay(reader: Reader,
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     printed = reader.run(f"{DEPLOY} --yes --no-coco -c cloudfront=no -c web_port={port}")
-    assert f"cloudfront=no, endpoints=shared, keep_updates_days=30, web_port={port}" in printed
+    assert f"cloudfront=no, keep_updates_days=30, web_port={port}" in printed
     assert "cdk bootstrap" not in printed
     reader.run("edgetrain federate --task digits --rounds 1 --cloud aws")
     serve = re.search("`(edgetrain web serve.*?)`", printed)[1].split()

@@ -73,13 +73,14 @@ def doctor(
         ),
     ] = None,
     endpoints: Annotated[
-        int,
+        int | None,
         typer.Option(
             min=0,
             max=100,
-            help="aws: the number of tasks in `-c serve`; each has its own endpoint, besides the shared one.",
+            help="aws: the number of tasks in `-c serve`; each has its own endpoint, besides the shared one. "
+            "Default: as deployed, or none.",
         ),
-    ] = 2,
+    ] = None,
     training_instance: Annotated[
         str, typer.Option(help="aws: the value of `-c training_instance_type`, to compare with SageMaker's quota.")
     ] = "ml.m5.xlarge",

@@ -76,7 +76,7 @@ def import_pretrained(
             f"{document.task} version {document.version} ({origin}) "
             + ("is registered" if document.imported else "was already registered")
         )
-    # Without the option, only DETR is promoted. The small detector is version 1, which is served before any promotion.
+    # Without the option, only DETR is promoted. The import has made the small detector live, if no other version was.
     if promote is None:
         promote = model is Model.DETR
     if promote:

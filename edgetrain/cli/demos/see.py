@@ -128,7 +128,7 @@ def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
     from edgetrain.sdk.cloud.federation import connect
     from edgetrain.sdk.cloud.web_site import publish_site
     from edgetrain.sdk.models.documents import SeenDocument
-    from edgetrain.sdk.models.first_detectors import serve_coco
+    from edgetrain.sdk.models.first_detectors import serve_coco, serve_small_detector
     from edgetrain.sdk.models.pretrained import import_pretrained
     from edgetrain.sdk.users.accounts import add_machine, invite
     from edgetrain.sdk.users.sign_in import connect_sign_in
@@ -147,6 +147,7 @@ def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
             federation = connect(connection)
             detector = import_pretrained(federation)
             say(f"{detector.source}, {detector.licence}")
+            serve_small_detector(connection, federation, say)
             outcome = serve_coco(connection, federation, say, is_wanted=coco)
             if outcome.failure is not None:
                 say(f"continuing with only the small detector: {outcome.failure}")

@@ -13,11 +13,11 @@ from typing import Final
 from edgetrain.cli.deploying.typed_command import TypedCommand
 from edgetrain.cli.doctor.account import Wanted
 from edgetrain.cli.doctor.bootstrap import QUALIFIER_KEY
-from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS, list_served_tasks
+from edgetrain.deployment.endpoint_settings import list_served_tasks
 from edgetrain.deployment.naming import PREFIX_VARIABLE, SETTING_OUTPUT, SITE_STACK, prefix_of
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.deployed_settings import ALARMS, PROTECTIVE, choose_kept
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER, parse_endpoints
+from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER
 
 CENTRAL: Final = "EdgetrainCentral"
 #: The stacks that can be named -> their dollars a month while nothing runs (docs/deploying.md#while-nothing-runs).
@@ -152,8 +152,6 @@ def make_plan(
             "repeat every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
     settings = {**choose_kept(last, given, PROTECTIVE if reset else None), **given}
-    if "endpoints" not in settings and "serve" not in settings:
-        settings |= _keep_endpoints(outputs)
     _refuse_other_deployments(settings)
     return Plan(stacks=stacks, settings=settings, last_settings=last, is_new=is_new)
 
@@ -170,17 +168,6 @@ def _choose_stacks(deployed: Collection[str], added: Sequence[str]) -> tuple[str
     if ALARMS in wanted:
         wanted.add(CENTRAL)
     return tuple(stack for stack in IDLE_DOLLARS if stack in wanted)
-
-
-def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
-    """Return the settings with which a deployment keeps its endpoints. A new one gets only the shared endpoint."""
-    # Tasks with their own endpoints keep them. An API without any endpoint was deployed with `endpoints=no`.
-    if tasks := parse_endpoints(outputs):
-        # The default of `serve` already lists `DEFAULT_TASKS`, so they need no setting.
-        return {} if set(tasks) == set(DEFAULT_TASKS) else {"serve": ",".join(sorted(tasks))}
-    if "ApiUrl" in outputs and "SharedEndpoint" not in outputs:
-        return {"endpoints": "no"}
-    return {"endpoints": "shared"}
 
 
 def _refuse_other_deployments(settings: Mapping[str, str]) -> None:

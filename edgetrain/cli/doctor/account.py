@@ -73,8 +73,8 @@ class Wanted:
     max_concurrency: int | None = None
     #: The concurrency of each serverless endpoint. None means the defaults of a deployment.
     serverless_concurrency: int | None = None
-    #: The number of tasks with their own endpoint. The shared endpoint is not counted.
-    endpoints: int = 2
+    #: The number of tasks with their own endpoint. The shared endpoint is not counted. None means as deployed.
+    endpoints: int | None = None
     #: The names of those tasks, or None if only their number is known.
     tasks: tuple[str, ...] | None = None
     #: The instance type of each endpoint that is not serverless.
@@ -202,12 +202,10 @@ def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[F
 
 def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     """Compare SageMaker's quotas with the training instance and the endpoints that are wanted."""
-    # The number of serverless endpoints. Those on instances have other quotas.
-    count = wanted.endpoints if wanted.are_own_serverless else 0
-    if wanted.is_shared_serverless:
-        count += 1
+    # Endpoints on instances have other quotas.
+    has_serverless = wanted.is_shared_serverless or (wanted.are_own_serverless and wanted.endpoints != 0)
     instance = wanted.training_instance
-    if not count and instance is None and not wanted.endpoint_instances:
+    if not has_serverless and instance is None and not wanted.endpoint_instances:
         return
     quotas = _sagemaker_quotas(connection, "list_service_quotas")
     needed = [serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA)]
@@ -218,7 +216,7 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     if instance is not None:
         yield _training(quotas, instance)
     yield from endpoint_instances.check_instances(quotas, wanted.endpoint_instances)
-    if not count:
+    if not has_serverless:
         return
     region = _session(connection).region_name
     if region not in SERVERLESS_REGIONS:

@@ -189,16 +189,20 @@ def _node() -> Finding:
 
 
 def _cdk(folder: Path) -> Finding:
-    """Check that the CDK's command line has the pinned version: others may not read the assemblies."""
+    """Check that the CDK's command line has at least the pinned version: an older one may not read the assemblies."""
     do = "run `make install` in a checkout, or `npm ci --omit=dev` in a folder from `edgetrain app`"
     pinned = json.loads((folder / "package.json").read_text())["dependencies"]["aws-cdk"]
     try:
         installed = json.loads((folder / "node_modules" / "aws-cdk" / "package.json").read_text())["version"]
     except OSError:
         return warn("cdk", "the CDK's command line is not installed", f"`edgetrain deploy` installs it; or {do}")
-    if installed != pinned:
-        return fail("cdk", f"version {installed} is installed: expected {pinned}", do)
+    if _parse_version(installed) < _parse_version(pinned):
+        return fail("cdk", f"version {installed} is installed: expected {pinned} or later", do)
     return ok("cdk", installed)
+
+
+def _parse_version(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
 
 
 def _existing(data_dir: Path) -> Path:

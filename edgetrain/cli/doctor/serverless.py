@@ -14,7 +14,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS
 from edgetrain.deployment.endpoint_updates import Allocation, EndpointChoice, Usage, count_peak, find_steps
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.sdk.cloud.outputs import ENDPOINT, parse_endpoints, stack_outputs
@@ -30,6 +29,7 @@ WITHOUT_SERVERLESS: Final = (
     "deploy with -c endpoints=no, which leaves out predictions, or with -c shared_instance_type=ml.c5.large "
     "(and -c instance_type=ml.c5.large if tasks have their own endpoints), which costs money while it is deployed"
 )
+ONLY_SHARED: Final = "deploy with -c endpoints=shared -c serve="
 MORE: Final = "request an increase (Service Quotas, SageMaker)"
 UPDATE: Final = "update of the endpoints"
 
@@ -48,9 +48,14 @@ class Existing:
     others: Collection[int] = ()
     tasks: Collection[str] = ()
 
-    def guess_tasks(self, count: int) -> tuple[str, ...]:
-        """Return names for this number of served tasks, assuming that as many as possible keep their endpoints."""
-        return tuple(dict.fromkeys((*self.tasks, *DEFAULT_TASKS, *(f"new{index}" for index in range(count)))))[:count]
+    def guess_tasks(self, count: int | None) -> tuple[str, ...]:
+        """Return names for this number of served tasks, assuming that as many as possible keep their endpoints.
+
+        Without a number, these are the tasks that have one now.
+        """
+        if count is None:
+            return tuple(self.tasks)
+        return tuple(dict.fromkeys((*self.tasks, *(f"new{index}" for index in range(count)))))[:count]
 
 
 def find_quota(quotas: Mapping[str, int], words: str) -> int | None:
@@ -123,8 +128,7 @@ def _check_concurrency(quota: int | None, used: int, shares: Collection[int]) ->
     # Each endpoint needs a concurrency of at least 1.
     if free >= len(shares):
         return fail(what, found, f"{MORE}, or deploy with -c serverless_concurrency={free // len(shares)}")
-    # This advice leaves two endpoints, the shared one and that of the task `objects`, with one request each.
-    less = "deploy with -c serve=objects -c serverless_concurrency=1" if free > 1 else WITHOUT_SERVERLESS
+    less = f"{ONLY_SHARED} -c serverless_concurrency={free}" if free else WITHOUT_SERVERLESS
     return fail(what, found, f"{MORE}, or {less}")
 
 
@@ -139,7 +143,7 @@ def _check_number(quota: int | None, used: int, endpoints: int) -> Finding:
     if free >= endpoints:
         return ok(what, found)
     # One of the free endpoints is the shared one.
-    less = f"name at most {free - 1} in -c serve" if free > 1 else WITHOUT_SERVERLESS
+    less = {0: WITHOUT_SERVERLESS, 1: ONLY_SHARED}.get(free, f"name at most {free - 1} in -c serve")
     return fail(what, found, f"{MORE}, or {less}")
 
 

@@ -1,8 +1,8 @@
 """Read a deployment's settings from its stacks, so that the next deployment keeps those that it omits (docs/adr/0011).
 
 The storage stack records all settings in its outputs. But a stack can be deployed without that one, so the record may
-be out of date. Each *protective* setting, whose loss would expose or destroy data, is therefore also read from the
-template in which it takes effect.
+be out of date. Each *protective* setting, whose loss would expose or destroy data or remove an endpoint, is therefore
+also read from the template in which it takes effect.
 
 `edgetrain deploy`, `edgetrain up` and the synthesis under `cdk deploy` all call `read_settings` and `choose_kept`.
 """
@@ -17,14 +17,16 @@ from typing import Any, Final
 from botocore.exceptions import ClientError
 
 from edgetrain.common.application.places import application_dir
+from edgetrain.deployment.endpoint_settings import DETECTOR_TASKS, list_served_tasks
 from edgetrain.deployment.naming import SETTING_OUTPUT, prefix_of
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, parse_recorded_settings
+from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, parse_endpoints, parse_recorded_settings
 from edgetrain.storage.failures import code_of
 
 STORAGE: Final = "EdgetrainStorage"
 FEDERATED: Final = "EdgetrainFederated"
+INFERENCE: Final = "EdgetrainInference"
 ALARMS: Final = "EdgetrainObservability"
 #: The two ways to give the alarms a destination, of which a deployment has at most one.
 DESTINATIONS: Final = ("alarm_email", "alarm_topic_arn")
@@ -42,7 +44,7 @@ TRACES: Final = (
     ("alarm_email", ALARMS, r'"Endpoint": "([^"]+)", "Protocol": "email"', r"\1"),
     ("alarm_topic_arn", ALARMS, r'"AlarmActions": \["(arn:[^"]+)"', r"\1"),
 )
-PROTECTIVE: Final = frozenset({"recovery_days", *(name for name, *_ in TRACES)})
+PROTECTIVE: Final = frozenset({"recovery_days", "endpoints", "serve", *(name for name, *_ in TRACES)})
 
 
 def read_settings(connection: Connection, prefix: str) -> dict[str, str]:
@@ -52,7 +54,7 @@ def read_settings(connection: Connection, prefix: str) -> dict[str, str]:
         BotoCoreError, ClientError: a template cannot be read.
     """
     client = connection.client("cloudformation")
-    stacks = sorted({stack for _, stack, *_ in TRACES})
+    stacks = sorted({INFERENCE, *(stack for _, stack, *_ in TRACES)})
     with ThreadPoolExecutor(len(stacks)) as threads:
         templates = threads.map(lambda stack: _fetch_template(client, prefix + stack), stacks)
         return find_settings({stack: template for stack, template in zip(stacks, templates, strict=True) if template})
@@ -84,7 +86,23 @@ def find_settings(templates: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
         for name, stack, pattern, value in TRACES
         if stack in texts and (match := re.search(pattern, texts[stack]))
     }
-    return _drop_replaced(recorded, traced) | traced
+    return _drop_replaced(recorded, traced) | traced | _find_endpoints(templates, recorded)
+
+
+def _find_endpoints(templates: Mapping[str, Mapping[str, Any]], recorded: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings that keep the deployed endpoints, if the `recorded` ones would give others."""
+    if INFERENCE not in templates:
+        return {"endpoints": "no"} if MAIN_STACK in templates else {}
+    # The endpoints' stack outlives its use, and then says nothing about the deployment.
+    if recorded.get("endpoints") == "no":
+        return {}
+    outputs = {name: str(output["Value"]) for name, output in templates[INFERENCE].get("Outputs", {}).items()}
+    tasks = set(parse_endpoints(outputs))
+    if not tasks or tasks == set(list_served_tasks(recorded.get("serve"), recorded.get("endpoints"))):
+        return {}
+    if tasks == set(DETECTOR_TASKS) and "serve" not in recorded:
+        return {"endpoints": "yes"}
+    return {"serve": ",".join(sorted(tasks))}
 
 
 def _find_recovery_days(storage: Mapping[str, Any]) -> dict[str, str]:

@@ -307,7 +307,7 @@ class Models:
     ) -> "PretrainedDocument":
         """Register a saved simulation, or a pretrained detector, as a version, unless it is registered.
 
-        `promote` makes it live.
+        `promote` makes it live. The small detector answers at once, unless `objects` has a live version.
 
         Args:
             model: The folder of `Result.save` or `simulate(save=...)`, which is checked first.
@@ -316,6 +316,7 @@ class Models:
             task: For a folder: the task that gets the version. Default: the simulation's.
         """
         from edgetrain.sdk.models import pretrained
+        from edgetrain.sdk.models.first_detectors import serve_small_detector
 
         if model not in ("ssd-mobilenet-v2", "detr-resnet-50"):
             from edgetrain.sdk.models.importing import import_simulation
@@ -329,9 +330,14 @@ class Models:
             raise UsageError(
                 f"--task is for a saved simulation, and {model} is a version of task objects: leave it out"
             )
+        session = self._session
         if model == "ssd-mobilenet-v2":
-            return pretrained.import_pretrained(self._session.federation)
-        return pretrained.import_detr(self._session.federation, self._detr_files)
+            document = pretrained.import_pretrained(session.federation)
+        else:
+            document = pretrained.import_detr(session.federation, self._detr_files)
+        # Both imports register the small detector.
+        serve_small_detector(session.connection, session.federation, session.reporter.note)
+        return document
 
     def promote(
         self,

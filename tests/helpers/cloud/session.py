@@ -26,6 +26,8 @@ from tests.helpers.cloud.target import account, in_an_account
 from tests.helpers.project import find_handler
 
 DECISIONS = "decisions.jsonl"
+#: With these settings, tests find both kinds of endpoints. The walkthroughs have the default, which is the shared one.
+OWN_ENDPOINTS = {"endpoints": "yes"}
 
 
 @dataclass(frozen=True)
@@ -112,12 +114,12 @@ def deployed_cloud(
     decisions = data_dir / DECISIONS
     # A quota changes what is deployed, and judges replay the deployment's requests.
     if lambda_concurrency is None and not replayable:
-        copy_deployment(data_dir)
+        copy_deployment(data_dir, **OWN_ENDPOINTS)
     running = process.start(
         data_dir, port=0, decisions=decisions, lambda_concurrency=lambda_concurrency, replayable=replayable
     )
     try:
-        deploy_application(running.endpoint, say)
+        deploy_application(running.endpoint, say, context=OWN_ENDPOINTS)
         connection = Connection.embedded(running.endpoint)
         pause_ticks(connection)
         yield Cloud(connection, data_dir, connect(connection), decisions)

@@ -21,7 +21,7 @@ from localcloud.sagemaker.image_process import ImageProcess, Program
 from localcloud.states_api import CloudIntegrations
 from localcloud.stepfunctions import MachineRole, ServiceError
 from localcloud.wsgi import Request
-from tests.helpers.cloud.session import pause_ticks, say
+from tests.helpers.cloud.session import OWN_ENDPOINTS, pause_ticks, say
 from tests.helpers.faults.containers import Containers, WriteLog
 from tests.helpers.faults.faults import TRAIN_MODEL, Kind, Operation, Where, state_of, where_of
 from tests.helpers.faults.injector import Armed, Injector
@@ -173,7 +173,8 @@ class FaultyCloud:
         restored = self._cloud.restore_data()
         self._server.start(self.injector)
         self._cloud.restore_stacks(restored)
-        deploy_application(self._server.endpoint, say, {"EdgetrainFederated", "EdgetrainCentral", "EdgetrainEdge"})
+        stacks = {"EdgetrainFederated", "EdgetrainCentral", "EdgetrainEdge"}
+        deploy_application(self._server.endpoint, say, stacks, context=OWN_ENDPOINTS)
         self.connection = Connection.embedded(self._server.endpoint)
         pause_ticks(self.connection)
         self.runs = Runs(self.connection)

@@ -19,13 +19,14 @@ def test_up_has_published_the_web_app(shell):
     config = requests.get(f"{url}/config.json", timeout=60).json()
     assert config["signIn"]["url"] == outputs["SignInUrl"]
     assert config["signIn"]["clientId"] == outputs["WebClientId"]
-    assert config["tasks"] == ["objects", "detection"]
+    assert config["tasks"] == ["objects"]
     assert requests.get(url + config["apiUrl"] + "/openapi.json", timeout=60).status_code == 200
 
 
 def test_up_has_brought_the_first_detector(shell):
     (detector,) = [model for model in shell.json("models", "list")["models"] if model["task"] == "objects"]
     assert detector["version"] == 1
+    assert [name for name in shell.json("outputs") if name.endswith("Endpoint")] == ["SharedEndpoint"]
 
 
 def test_publishing_again_sends_nothing_and_another_folder_all_of_it(shell, tmp_path):

@@ -14,7 +14,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.models.pretrained import import_pretrained
 from localcloud.cloud import SCRATCH
 from tests.helpers.cloud.served import INFERENCE, STORAGE, Served, processes
-from tests.helpers.cloud.session import say
+from tests.helpers.cloud.session import OWN_ENDPOINTS, say
 from tests.helpers.project import ROOT
 
 
@@ -45,7 +45,7 @@ def reduced(assembly: Path, folder: Path) -> Path:
 @pytest.fixture(scope="session")
 def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     data_dir = tmp_path_factory.mktemp("served")
-    built = embedded.assembly(ROOT / "build" / "assembly", say)
+    built = embedded.assembly(ROOT / "build" / "assembly", say, context=OWN_ENDPOINTS)
     assembly = reduced(built, data_dir / "assembly")
     running = process.start(data_dir, port=0)
     try:

@@ -32,19 +32,14 @@ def plan(outputs, *, deployed=(), added=(), reset=False, **given):
     return make_plan(deployed, outputs, parse_recorded_settings(outputs), added=added, given=given, reset=reset)
 
 
-@pytest.mark.parametrize(
-    ("outputs", "settings"),
-    [
-        ({}, {"endpoints": "shared"}),
-        (EARLIER, {}),
-        (RECORDED, {"encryption": "kms"}),  # protective, so that not even a reset drops it
-        (EARLIER | {"PumpsEndpoint": "p"}, {"serve": "detection,objects,pumps"}),
-        ({"DataBucket": "d", "ApiUrl": "a"}, {"endpoints": "no"}),
-        ({"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s"}, {"endpoints": "shared"}),
-    ],
-)
-def test_a_new_deployment_has_one_endpoint_and_others_keep_theirs(outputs, settings):
-    assert plan(outputs, reset=True).settings == settings
+def test_a_new_deployment_has_one_endpoint():
+    assert (plan({}).settings, plan({}).list_needs().tasks) == ({}, ())
+
+
+@pytest.mark.parametrize("kept", [{"endpoints": "yes"}, {"endpoints": "no"}, {"serve": "pumps"}, {"encryption": "kms"}])
+def test_not_even_a_reset_drops_endpoints_or_another_protective_setting(kept):
+    last = kept | {"retrain": "rate(7 days)"}
+    assert make_plan((), EARLIER, last, added=(), given={}, reset=True).settings == kept
 
 
 def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed():
@@ -138,7 +133,8 @@ def test_it_bootstraps_only_if_needed_and_prints_its_commands(edgetrain_, world)
     world.findings = [fail("bootstrap", "missing", "")]
     printed = edgetrain_("deploy", "--yes", "--operator", "ada", "-c", "retrain=rate(7 days)").stdout
     assert world.calls == ["synth", "deploy", "setup", "synth", "bootstrap", "deploy", "setup"]
-    assert "-c endpoints=shared -c 'retrain=rate(7 days)'\n" in printed
+    assert "-c 'retrain=rate(7 days)'\n" in printed
+    assert "endpoints=" not in printed
     assert "$ npx cdk bootstrap aws://210987654321/eu-west-1 " in printed
     assert "$ edgetrain setup --operator ada " in printed
 

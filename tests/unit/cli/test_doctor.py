@@ -434,18 +434,19 @@ def test_another_python(monkeypatch, minor: int) -> None:
     assert (machine._python().level, "install Python 3.14," in machine._python().do) == ("fail", True)
 
 
-def test_another_version_of_the_cdk_than_the_pinned_one(tmp_path) -> None:
+def test_only_an_older_cdk_than_the_pinned_one_fails(tmp_path) -> None:
     (tmp_path / "package.json").write_text(json.dumps({"dependencies": {"aws-cdk": "2.1148.1"}}))
     assert machine._cdk(tmp_path).level == "warn", "not installed"
     installed = tmp_path / "node_modules" / "aws-cdk" / "package.json"
     installed.parent.mkdir(parents=True)
-    installed.write_text(json.dumps({"version": "3.0.0"}))
+    installed.write_text(json.dumps({"version": "2.999.0"}))
     assert (machine._cdk(tmp_path).level, machine._cdk(tmp_path).found) == (
         "fail",
-        "version 3.0.0 is installed: expected 2.1148.1",
+        "version 2.999.0 is installed: expected 2.1148.1 or later",
     )
-    installed.write_text(json.dumps({"version": "2.1148.1"}))
-    assert machine._cdk(tmp_path).level == "ok"
+    for version in ("2.1148.1", "2.1153.0", "2.10000.0"):
+        installed.write_text(json.dumps({"version": version}))
+        assert machine._cdk(tmp_path).level == "ok"
 
 
 def test_outside_of_a_checkout(tmp_path, monkeypatch) -> None:
@@ -484,8 +485,9 @@ def test_without_the_functions_python_there_is_no_bytecode(monkeypatch) -> None:
     ("own", "wanted", "remedies"),
     [
         ("abc", {}, [None, None]),
-        ("", {}, ["-c endpoints=no", "at most 1 in -c serve"]),
-        ("ab", {}, ["-c serverless_concurrency=2", None]),
+        ("", {}, ["-c serverless_concurrency=1", None]),
+        ("", {"endpoints": 2}, ["-c endpoints=shared -c serve= -c serverless_concurrency=1", "at most 1 in -c serve"]),
+        ("ab", {"endpoints": 2}, ["-c serverless_concurrency=2", None]),
         ("abc", {"endpoints": 5}, [None, "at most 4 in -c serve"]),
     ],
 )
@@ -530,11 +532,10 @@ def test_services_are_known_to_boto3() -> None:
 
 def test_it_checks_the_defaults_of_a_deployment() -> None:
     """The command line does not import the stacks, so their defaults are compared here."""
-    from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS
     from stacks.central_settings import DEFAULT_INSTANCE
 
     wanted = account.Wanted()
-    assert (wanted.serverless_concurrency, wanted.endpoints) == (None, len(DEFAULT_TASKS))
+    assert (wanted.serverless_concurrency, wanted.endpoints) == (None, None)
     assert wanted.training_instance == DEFAULT_INSTANCE
 
 

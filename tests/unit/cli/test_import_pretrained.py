@@ -88,6 +88,17 @@ def test_the_small_detector_is_not_promoted_by_default(edgetrain_, served):
     assert live(served) == 2
 
 
+@pytest.mark.parametrize("options", [(), (*COMMAND[2:], "--no-promote")], ids=["small", "detr"])
+def test_the_small_detector_becomes_live_on_the_shared_endpoint(edgetrain_, served, monkeypatch, options):
+    shared = replace(served, outputs=replace(served.outputs, endpoints={}))
+    monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: shared)
+    assert edgetrain_("models", "import-pretrained", *options).code == 0
+    assert live(served) == 1
+    edgetrain_(*COMMAND)
+    edgetrain_("models", "import-pretrained", *options)
+    assert live(served) == 2, "a live version stays"
+
+
 def test_without_an_endpoint_it_is_only_registered(edgetrain_, federation):
     outcome = edgetrain_(*COMMAND)
     assert outcome.code == 2

@@ -54,7 +54,7 @@ def test_ci_runs_every_part_once(tmp_path):
 
 def test_by_default_ci_runs_the_checks_then_make_test_and_then_the_others(tmp_path):
     assert Machine(tmp_path).run("run").calls[1:] == [
-        "make --jobs=3 --keep-going --output-sync=target lint lint-ci docs demo demo-see",
+        "make --jobs=3 --keep-going --output-sync=target lint lint-ci test-newest-cdk docs demo demo-see",
         "make test",
         "make test-changed PLATFORMS=yes",
     ]

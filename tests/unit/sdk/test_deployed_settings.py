@@ -52,6 +52,42 @@ def test_a_keeper_that_is_no_longer_used_brings_no_setting_back():
     assert find_settings(templates) == {"mask_keeper": KEEPER}
 
 
+def list_endpoints(*ids, **tasks):
+    """Return the template of a stack with the shared endpoint and these."""
+    outputs = {f"{name}Endpoint": {"Value": {"Fn::GetAtt": [name, "EndpointName"]}} for name in ("Shared", *ids)}
+    return {"EdgetrainInference": {"Outputs": outputs | {name: {"Value": task} for name, task in tasks.items()}}}
+
+
+THREE = list_endpoints("Objects", "Detection")
+
+
+@pytest.mark.parametrize(
+    ("templates", "settings"),
+    [
+        (record(), {}),
+        (record() | list_endpoints(), {}),
+        (record() | THREE, {"endpoints": "yes"}),  # as release 0.8 deployed without a setting
+        (THREE, {"endpoints": "yes"}),
+        (record(endpoints="yes") | THREE, {"endpoints": "yes"}),
+        (record(serve="objects,detection") | THREE, {"serve": "objects,detection"}),
+        (record(endpoints="no") | THREE, {"endpoints": "no"}),
+        (record(endpoints="shared") | list_endpoints(), {"endpoints": "shared"}),
+        (record(serve="pumps") | THREE, {"serve": "detection,objects"}),  # their stack was deployed alone
+        (list_endpoints("Objects", "MyPumps", MyPumpsTask="my-pumps"), {"serve": "my-pumps,objects"}),
+        ({"EdgetrainEdge": {"Environment": "PICTURES_BUCKET"}}, {"endpoints": "no"}),
+    ],
+)
+def test_a_deployment_keeps_its_endpoints(templates, settings):
+    assert find_settings(templates) == settings
+
+
+def test_up_keeps_the_endpoints_until_cdk_json_restores_the_default(monkeypatch, tmp_path):
+    monkeypatch.setattr(deployed_settings, "application_dir", lambda: tmp_path)
+    for written, context in (({}, {"endpoints": "yes"}), ({"endpoints": None}, {})):
+        (tmp_path / "cdk.json").write_text(json.dumps({"context": written}))
+        assert add_protective_settings(connect(record() | THREE), {}, print) == context
+
+
 def connect(templates, code="ValidationError"):
     def get_template(**request):
         if request["StackName"] not in templates:

@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
+from packaging.version import Version
 
+from edgetrain.common.application.npm import npm_package
 from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD
 from edgetrain.deployment.targets import ARCHITECTURES, AWS_GLIBC, AWS_PYTHON, MACHINES
 from tests.helpers.locks import locked
@@ -119,10 +121,21 @@ def test_another_machine_installs_nothing_that_could_fail(system: str, machine: 
 def test_each_extra_adds_its_own_part() -> None:
     parts = {name: names(requirements) for name, requirements in EXTRAS.items()}
     assert "tensorflow" in parts["tasks"]
-    assert {"aws-cdk-lib", "botocore", "cdk-nag", "constructs", "uv"} == parts["deploy"]
+    assert {"aws-cdk-cloud-assembly-schema", "aws-cdk-lib", "botocore", "cdk-nag", "constructs", "uv"} == parts["deploy"]
     assert {"moto", "awslambdaric", "cheroot", "aws-lambda-powertools"} <= parts["local"]
     for extra in parts.keys() - {"dev"}:
         assert set(parts_of(extra)) <= set(parts_of("dev")), extra
+
+
+def test_the_pinned_command_line_reads_the_assemblies_of_every_allowed_cdk_library() -> None:
+    """Each library requires the one major version of the schema that it writes, so the schema's bound limits it."""
+    command_line = json.loads((npm_package("aws-cdk") / "package.json").read_text())
+    assert command_line["version"] == json.loads((ROOT / "package.json").read_text())["dependencies"]["aws-cdk"]
+    newest = Version(command_line["devDependencies"]["@aws-cdk/cloud-assembly-schema"].lstrip(">=^")).major
+    ranges = {one.name: one.specifier for one in map(Requirement, PROJECT["dependencies"])}
+    allowed = ranges["aws-cdk-cloud-assembly-schema"]
+    assert f"{newest}.99" in allowed, "raise the bound in pyproject.toml together with the command line"
+    assert f"{newest + 1}.0" not in allowed
 
 
 def test_only_operators_install_what_aws_login_needs() -> None:

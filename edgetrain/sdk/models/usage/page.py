@@ -45,6 +45,8 @@ def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterato
     outputs = facts["onnx_outputs"]
     kinds = {column["kind"] for column in columns}
     yield f"## {keys.ONNX_FILE} takes your columns"
+    if "category" in kinds:
+        yield "Its categories need ONNX Runtime 1.17 or later."
     # Dates and free text have to be encoded before the graph gets them, so no short program would do for them.
     if kinds <= {"number", "category"}:
         yield _fence(_write_first_call(facts))
