@@ -138,7 +138,7 @@ ROUND = tuple(f"runs/*/rounds/*/{name}.json" for name in ("cohort", "sealed", "c
 EXECUTIONS = (
     "arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${TrainingFederatedTraining.Name}:*"
 )
-ENDPOINTS = {f"sagemaker:InvokeEndpoint ${{{task}ServerlessEndpoint}}" for task in ("Objects", "Detection", "Shared")}
+ENDPOINTS = {"sagemaker:InvokeEndpoint ${SharedServerlessEndpoint}"}
 PROGRAMS = ("GetObject ${ModelsBucket.Arn}", "ListBucket ${ModelsBucket.Arn}")
 MODELS_OF_RUNS = "runs/*/globals/*.safetensors"
 UPDATES = "runs/*/rounds/*/updates/*.safetensors"

@@ -25,17 +25,18 @@ REQUESTS = 10
 ENDPOINTS = 5
 QUOTAS = {"serverless total concurrency": REQUESTS, "number of serverless endpoints": ENDPOINTS}
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
-OWN_INSTANCES = "instance_type=ml.c5.large"
-SHARED_INSTANCE = "shared_instance_type=ml.c5.large"
+OWN_INSTANCES = "endpoints=yes instance_type=ml.c5.large"
+SHARED_INSTANCE = "endpoints=yes shared_instance_type=ml.c5.large"
 #: Between these, at most three tasks have an endpoint at once.
 USUAL = (
-    *("endpoints=shared", "", "serve=objects", "serve=my-pumps", "serve=objects,my-pumps"),
+    *("", "endpoints=yes", "serve=objects", "serve=my-pumps", "serve=objects,my-pumps"),
     *("serve=objects,detection,my-pumps", OWN_INSTANCES, SHARED_INSTANCE, f"{OWN_INSTANCES} {SHARED_INSTANCE}"),
-    "serverless_concurrency=1",
+    "endpoints=yes serverless_concurrency=1",
 )
 FOUR_TASKS = "serve=objects,detection,my-pumps,fans"
 SETTINGS = (
-    *(*USUAL, FOUR_TASKS, "serve=fans,valves", "serve=fans,valves,belts,gears", "serverless_concurrency=3"),
+    *(*USUAL, FOUR_TASKS, "serve=fans,valves", "serve=fans,valves,belts,gears"),
+    "endpoints=yes serverless_concurrency=3",
     *("serve=objects serverless_concurrency=5", "endpoints=shared serverless_concurrency=10"),
 )
 
@@ -156,15 +157,15 @@ def test_usual_changes_and_their_rollbacks_fit_under_a_plain_cdk_deploy(template
 
 @pytest.mark.parametrize(
     ("release", "settings"),
-    [("0.7", ""), ("0.7", "endpoints=shared"), ("0.7 shared", ""), ("0.7 objects", "serve=objects")],
+    [("0.7", "endpoints=yes"), ("0.7", ""), ("0.7 shared", "endpoints=yes"), ("0.7 objects", "serve=objects")],
 )
 def test_an_upgrade_and_its_rollback_fit_under_a_plain_cdk_deploy(template_of, release, settings):
     assert fits(EARLIER[release], template_of(settings))
 
 
 def test_existing_endpoints_make_room_first(template_of):
-    assert fits(EARLIER["0.3"], template_of(""), with_rollback=False)
-    for before in ("endpoints=shared", "", "serve=objects,detection,my-pumps"):
+    assert fits(EARLIER["0.3"], template_of("endpoints=yes"), with_rollback=False)
+    for before in ("", "endpoints=yes", "serve=objects,detection,my-pumps"):
         assert fits(template_of(before), template_of(FOUR_TASKS), with_rollback=False)
 
 
@@ -208,6 +209,11 @@ def test_edgetrain_deploy_passes_what_fits_and_names_commands_that_work_for_the_
 @pytest.mark.parametrize(("start", "level"), [("serve=fans,valves", "ok"), (FOUR_TASKS, "fail")])
 def test_the_doctor_assumes_that_served_tasks_stay(template_of, monkeypatch, start, level):
     """It is given only their number."""
-    finding = examine(template_of(start), account.Wanted(), monkeypatch)
+    finding = examine(template_of(start), account.Wanted(endpoints=2), monkeypatch)
     assert finding.level == level
     assert level == "ok" or "deploy first with -c serverless_concurrency=2, and then set these back" in finding.do
+
+
+def test_without_a_number_the_doctor_counts_the_deployed_endpoints(template_of, monkeypatch):
+    finding = examine(template_of("endpoints=yes"), account.Wanted(serverless_concurrency=3), monkeypatch)
+    assert finding.found.endswith("10 concurrent requests in 3 endpoints")

@@ -10,11 +10,13 @@ from typing import Any
 import pytest
 
 from edgetrain.common.application import artifacts
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.tasks.builtin.objects import detector_spec
 from stacks.packaging.serving import FirstModel, ServingArtifacts, build_image_context
 from tests.helpers.fakes.checkouts import write_checkout
+from tests.helpers.templates import assemblies
 from tests.helpers.templates.reading import INFERENCE, Assembly, listed, short, statements, text
 
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
@@ -47,8 +49,14 @@ def synthesise(folder: Path, **context: str) -> Assembly:
 
 
 @pytest.fixture(scope="module")
+def own(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
+    """Synthesise the whole application, with own endpoints for both detectors."""
+    return assemblies.synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("own"), endpoints="yes")
+
+
+@pytest.fixture(scope="module")
 def instances(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    return synthesise(tmp_path_factory.mktemp("instances"), instance_type="ml.c5.large")
+    return synthesise(tmp_path_factory.mktemp("instances"), endpoints="yes", instance_type="ml.c5.large")
 
 
 @pytest.fixture(scope="module")
@@ -64,8 +72,40 @@ def only(assembly: Assembly, kind: str, task: str = "Objects") -> tuple[str, dic
     return name, resource["Properties"]
 
 
-def test_serverless_by_default(aws: Assembly) -> None:
-    name, config = only(aws, "AWS::SageMaker::EndpointConfig")
+def test_by_default_there_is_only_the_shared_endpoint_and_no_first_model(aws: Assembly) -> None:
+    assert list(aws.resources(INFERENCE, "AWS::SageMaker::Endpoint")) == ["SharedServerlessEndpoint"]
+    _, model = only(aws, "AWS::SageMaker::Model", "Shared")
+    assert "ModelDataUrl" not in model["PrimaryContainer"]
+
+
+def test_the_api_and_the_alarms_know_own_endpoints(own: Assembly) -> None:
+    functions = own.resources("EdgetrainEdge", "AWS::Lambda::Function").values()
+    variables = {
+        name: text(value)
+        for function in functions
+        for name, value in function["Properties"].get("Environment", {}).get("Variables", {}).items()
+    }
+    tasks = ("Objects", "Detection")
+    assert json.loads(variables["ENDPOINTS"]) == {
+        task.lower(): f"${{{task}ServerlessEndpoint.EndpointName}}" for task in tasks
+    }
+    assert json.loads(variables["FIRST_VERSIONS"]) == {"objects": 1, "detection": None}
+    assert json.loads(variables["FIRST_LABELS"]) == [
+        {"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}
+    ]
+    invoked = {
+        frozenset(map(text, listed(statement["Resource"])))
+        for one in own.resources("EdgetrainEdge", "AWS::IAM::Role").values()
+        for statement in statements(one)
+        if "sagemaker:InvokeEndpoint" in listed(statement["Action"])
+    }
+    assert invoked == {frozenset(f"${{{task}ServerlessEndpoint}}" for task in (*tasks, "Shared"))}
+    alarms = " ".join(own.resources("EdgetrainObservability", "AWS::CloudWatch::Alarm"))
+    assert all(f"{task}Endpoint{kind}" in alarms for task in tasks for kind in ("Errors", "Latency"))
+
+
+def test_serverless_by_default(own: Assembly) -> None:
+    name, config = only(own, "AWS::SageMaker::EndpointConfig")
     (variant,) = config["ProductionVariants"]
     assert name == "ObjectsServerlessConfig"
     assert variant["ServerlessConfig"] == {"MaxConcurrency": 2, "MemorySizeInMB": 3072}
@@ -81,13 +121,13 @@ def test_instances_by_configuration(instances: Assembly) -> None:
     assert "ServerlessConfig" not in variant
 
 
-def test_switching_replaces_the_endpoint_and_nothing_that_it_needs_not(aws: Assembly, instances: Assembly) -> None:
+def test_switching_replaces_the_endpoint_and_nothing_that_it_needs_not(own: Assembly, instances: Assembly) -> None:
     """SageMaker cannot convert an endpoint with instances into a serverless one.
 
     A new logical id creates a new endpoint.
     """
-    one, other = (set(assembly.template(INFERENCE)["Resources"]) for assembly in (aws, instances))
-    # Only `aws` has the stacks that read the parameter `Names`.
+    one, other = (set(assembly.template(INFERENCE)["Resources"]) for assembly in (own, instances))
+    # Only `own` has the stacks that read the parameter `Names`.
     assert {short(name) for name in one - other} == {"Names"} | {
         f"{task}Serverless{part}" for task in ("Objects", "Detection") for part in ("Config", "Endpoint")
     }
@@ -96,17 +136,17 @@ def test_switching_replaces_the_endpoint_and_nothing_that_it_needs_not(aws: Asse
     }
 
 
-def test_the_endpoint_is_changed_in_place(aws: Assembly) -> None:
+def test_the_endpoint_is_changed_in_place(own: Assembly) -> None:
     """CloudFormation can update its only property. Every change creates a new configuration."""
-    _, endpoint = only(aws, "AWS::SageMaker::Endpoint")
+    _, endpoint = only(own, "AWS::SageMaker::Endpoint")
     assert {name: text(value) for name, value in endpoint.items()} == {
         "EndpointConfigName": "${ObjectsServerlessConfig.EndpointConfigName}"
     }
 
 
-def test_the_model_comes_with_the_template_and_names_no_version(aws: Assembly) -> None:
+def test_the_model_comes_with_the_template_and_names_no_version(own: Assembly) -> None:
     """CloudFormation does not know the live version (docs/adr/0008)."""
-    _, model = only(aws, "AWS::SageMaker::Model")
+    _, model = only(own, "AWS::SageMaker::Model")
     container = model["PrimaryContainer"]
     assert set(container) == {"Image", "ModelDataUrl", "Environment"}
     assert container["ModelDataUrl"]["Fn::Sub"].startswith("s3://cdk-hnb659fds-assets-")
@@ -119,14 +159,14 @@ def test_the_model_comes_with_the_template_and_names_no_version(aws: Assembly) -
     assert "/models/" not in container["ModelDataUrl"]["Fn::Sub"]
 
 
-def test_a_task_without_a_first_model_waits_for_one_that_is_trained(aws: Assembly) -> None:
-    _, model = only(aws, "AWS::SageMaker::Model", "Detection")
+def test_a_task_without_a_first_model_waits_for_one_that_is_trained(own: Assembly) -> None:
+    _, model = only(own, "AWS::SageMaker::Model", "Detection")
     assert set(model["PrimaryContainer"]) == {"Image", "Environment"}
     assert model["PrimaryContainer"]["Environment"]["EDGETRAIN_TASK"] == "detection"
 
 
-def test_the_output_is_the_endpoints_name(aws: Assembly) -> None:
-    outputs = {name: text(output["Value"]) for name, output in aws.template(INFERENCE)["Outputs"].items()}
+def test_the_output_is_the_endpoints_name(own: Assembly) -> None:
+    outputs = {name: text(output["Value"]) for name, output in own.template(INFERENCE)["Outputs"].items()}
     assert outputs["ObjectsEndpoint"] == "${ObjectsServerlessEndpoint.EndpointName}"
 
 
@@ -144,8 +184,8 @@ def test_any_task_can_have_an_endpoint_that_clients_find(ready_image: Assembly) 
     assert task_of(flat["SharedEndpoint"]) is None
 
 
-def test_the_shared_endpoint_waits_until_the_others_have_released_their_concurrency(aws: Assembly) -> None:
-    waits_for = aws.resources(INFERENCE, "AWS::SageMaker::Endpoint")["SharedServerlessEndpoint"]["DependsOn"]
+def test_the_shared_endpoint_waits_until_the_others_have_released_their_concurrency(own: Assembly) -> None:
+    waits_for = own.resources(INFERENCE, "AWS::SageMaker::Endpoint")["SharedServerlessEndpoint"]["DependsOn"]
     assert set(map(short, waits_for)) == {"ObjectsServerlessEndpoint", "DetectionServerlessEndpoint"}
 
 
@@ -156,14 +196,14 @@ def image_assets(assembly: Assembly) -> dict[str, Any]:
     return json.loads((assembly.folder / f"{INFERENCE}.assets.json").read_text()).get("dockerImages", {})
 
 
-def test_the_image_is_the_dockerfiles_target(aws: Assembly) -> None:
-    ((tag, asset),) = image_assets(aws).items()
+def test_the_image_is_the_dockerfiles_target(own: Assembly) -> None:
+    ((tag, asset),) = image_assets(own).items()
     source = asset["source"]
     assert (source["dockerFile"], source["dockerBuildTarget"]) == ("training_jobs/Dockerfile", "serve")
     assert source["platform"] == "linux/amd64"
     # Endpoints refuse OCI's media types, which are BuildKit's default.
     assert source["dockerOutputs"] == ["type=image,oci-mediatypes=false"]
-    _, model = only(aws, "AWS::SageMaker::Model")
+    _, model = only(own, "AWS::SageMaker::Model")
     assert model["PrimaryContainer"]["Image"]["Fn::Sub"].endswith(f":{tag}")
 
 
@@ -237,9 +277,9 @@ def role(assembly: Assembly, task: str = "Objects") -> list[dict[str, Any]]:
     return list(statements({"Properties": properties}))
 
 
-def test_the_role_pulls_one_repository_reads_two_places_and_writes_its_log(aws: Assembly) -> None:
+def test_the_role_pulls_one_repository_reads_two_places_and_writes_its_log(own: Assembly) -> None:
     found: dict[str, set[str]] = {}
-    for statement in role(aws):
+    for statement in role(own):
         assert statement["Effect"] == "Allow"
         for action in listed(statement["Action"]):
             found.setdefault(action, set()).update(written(resource) for resource in listed(statement["Resource"]))
@@ -276,15 +316,15 @@ def written(value: Any) -> str:
     return str(value["Fn::Sub"]) if isinstance(value, dict) and "Fn::Sub" in value else text(value)
 
 
-def test_published_models_belong_to_the_task(aws: Assembly) -> None:
-    reads = [written(r) for s in role(aws) if "s3:GetObject" in listed(s["Action"]) for r in listed(s["Resource"])]
+def test_published_models_belong_to_the_task(own: Assembly) -> None:
+    reads = [written(r) for s in role(own) if "s3:GetObject" in listed(s["Action"]) for r in listed(s["Resource"])]
     assert "${ModelsBucket.Arn}/models/objects/*" in reads
-    (condition,) = [s["Condition"] for s in role(aws) if "s3:ListBucket" in listed(s["Action"])]
+    (condition,) = [s["Condition"] for s in role(own) if "s3:ListBucket" in listed(s["Action"])]
     assert listed(condition["StringLike"]["s3:prefix"]) == ["models/objects/*"]
 
 
-def test_the_shared_endpoint_reads_no_weights_and_no_programs(aws: Assembly) -> None:
-    reads = {written(r) for s in role(aws, "Shared") if s["Action"] == "s3:GetObject" for r in listed(s["Resource"])}
+def test_the_shared_endpoint_reads_no_weights_and_no_programs(own: Assembly) -> None:
+    reads = {written(r) for s in role(own, "Shared") if s["Action"] == "s3:GetObject" for r in listed(s["Resource"])}
     files = [
         "served.json",
         "manifest.json",
@@ -300,13 +340,13 @@ def test_the_shared_endpoint_reads_no_weights_and_no_programs(aws: Assembly) -> 
     assert reads == {f"${{ModelsBucket.Arn}}/models/*/{name}" for name in files}
 
 
-def test_a_container_writes_only_counts(aws: Assembly) -> None:
-    (condition,) = [one["Condition"] for one in role(aws, "Shared") if "dynamodb" in str(one["Action"])]
+def test_a_container_writes_only_counts(own: Assembly) -> None:
+    (condition,) = [one["Condition"] for one in role(own, "Shared") if "dynamodb" in str(one["Action"])]
     assert condition["ForAllValues:StringLike"] == {"dynamodb:LeadingKeys": ["COUNTS"]}
 
 
-def test_metrics_go_into_one_namespace(aws: Assembly) -> None:
-    (statement,) = (statement for statement in role(aws) if "cloudwatch:PutMetricData" in listed(statement["Action"]))
+def test_metrics_go_into_one_namespace(own: Assembly) -> None:
+    (statement,) = (statement for statement in role(own) if "cloudwatch:PutMetricData" in listed(statement["Action"]))
     assert statement["Condition"] == {"StringEquals": {"cloudwatch:namespace": "/aws/sagemaker/Endpoints"}}
 
 
@@ -320,8 +360,9 @@ def test_metrics_go_into_one_namespace(aws: Assembly) -> None:
         ({"serve": "objects,*"}, "serve is 'objects,*'"),
         ({"shared_instance_type": "c5"}, "shared_instance_type is 'c5'"),
         ({"serve": " , "}, "serve is"),
-        ({"instance_type": "c5.large"}, "instance_type is 'c5.large': expected one like ml.c5.large"),
-        ({"instance_type": "ml.c5.large; rm"}, "instance_type is"),
+        ({"serve": "a", "instance_type": "c5.large"}, "instance_type is 'c5.large': expected one like ml.c5.large"),
+        ({"serve": "a", "instance_type": "ml.c5.large; rm"}, "instance_type is"),
+        ({"instance_type": "ml.c5.large"}, "instance_type has no effect"),
         ({"serverless_memory": "1000"}, "serverless_memory is '1000': expected one of 1024"),
         ({"serverless_concurrency": "0"}, "serverless_concurrency is '0': expected a whole number from 1 to 200"),
         ({"serverless_concurrency": "many"}, "serverless_concurrency is 'many'"),
@@ -342,10 +383,13 @@ def test_a_wrong_word_is_one_sentence(context: dict[str, str], sentence: str) ->
 @pytest.mark.parametrize(
     ("context", "field", "value"),
     [
-        ({}, "tasks", ("objects", "detection")),
+        ({}, "tasks", ()),
+        ({"endpoints": ""}, "tasks", ()),
+        ({"endpoints": "yes"}, "tasks", ("objects", "detection")),
+        ({"endpoints": "yes", "serve": "a"}, "tasks", ("a",)),
         ({"serve": "objects, objects"}, "tasks", ("objects",)),
-        ({"instance_type": "ml.g4dn.2xlarge"}, "own.kind", "Instance"),
-        ({"instance_type": "ml.c5.large"}, "shared.kind", "Serverless"),
+        ({"serve": "a", "instance_type": "ml.g4dn.2xlarge"}, "own.kind", "Instance"),
+        ({"serve": "a", "instance_type": "ml.c5.large"}, "shared.kind", "Serverless"),
         ({"shared_instance_type": "ml.c5.large"}, "shared.kind", "Instance"),
         ({"serve": "objects"}, "shared.max_concurrency", 4),
         ({"serve": "a,b,c"}, "own.max_concurrency", 2),

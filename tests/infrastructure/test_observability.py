@@ -23,8 +23,8 @@ ANCHOR = re.compile(r"What to do: docs/runbook\.md#([a-z-]+)$")
 #: Sections without an alarm, which come last.
 OTHERS = {"logs-metrics-and-traces", "delete-what-is-old", "back-up-and-restore"}
 ALARM = "AWS::CloudWatch::Alarm"
-#: Tasks that have an endpoint.
-SERVED = ("Objects", "Detection")
+#: The endpoints of a deployment without settings.
+SERVED = ("Shared",)
 #: Alarm -> metric, statistic, threshold. Alarms with several metrics follow below.
 WATCHED = {
     "RunFailed": ("AWS/States ExecutionsFailed", "Sum", 1),
@@ -48,7 +48,7 @@ WATCHED = {
     "RolloutStalled": (f"{EDGE} AddDeviceReportStalled", "Average", 5),
     **{
         name: found
-        for task in (*SERVED, "Shared")
+        for task in SERVED
         for name, found in {
             f"{task}EndpointErrors": ("AWS/SageMaker Invocation5XXErrors", "Sum", 5),
             f"{task}EndpointLatency": ("AWS/SageMaker ModelLatency", "p99", 5_000_000),
@@ -127,7 +127,7 @@ def test_an_alarm_uses_the_metric_in_its_name(aws: Assembly) -> None:
             assert of == {"FunctionName": f"${{{name.removesuffix('Errors')}Function}}"}
         elif name.startswith("Api"):
             assert of == {"ApiId": "${HttpApi}", "Stage": "api"}
-        elif (task := name.partition("Endpoint")[0]) in (*SERVED, "Shared"):
+        elif (task := name.partition("Endpoint")[0]) in SERVED:
             assert of == {"EndpointName": f"${{{task}ServerlessEndpoint.EndpointName}}", "VariantName": "AllTraffic"}
         elif name == "RunFailed":
             assert of == {"StateMachineArn": "${TrainingFederatedTraining}"}

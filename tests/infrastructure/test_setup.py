@@ -27,7 +27,7 @@ def only_operator(tmp_path_factory):
 def test_the_handler_knows_every_property(aws):
     properties = aws.resources(EDGE, SETUP)["Setup"]["Properties"]
     assert properties.keys() - SetupProperties.model_fields.keys() == {"ServiceToken", "ServiceTimeout", "remedy"}
-    assert SetupProperties.model_fields.keys() - properties.keys() == {"unbuilt"}
+    assert SetupProperties.model_fields.keys() - properties.keys() == {"unbuilt", "endpoints"}
     assert list(properties["archives"]) == ["web", "digits", "objects", "coco"]
     assert properties["remedy"] == "edgetrain setup --cloud aws"
 

@@ -48,7 +48,7 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
     python = make_target(target).python
     note = "" if find_compiler(python) else f"edgetrain: {': '.join(missing_compiler(python))}\n"
     setup = build_setup_archives(("web", "digits", "objects"))  # tests/walkthroughs/test_aws.py has DETR, too
-    settings = {"setup": "yes", "coco": "no"}
+    settings = {"setup": "yes", "coco": "no", "endpoints": "yes"}
     folders = [tmp_path / "one", tmp_path / "two"]
     apps = [start_app(folder, target=target, validates=folder.name == "one", **settings) for folder in folders]
     for process in apps:  # concurrent runs share the cache

@@ -24,9 +24,7 @@ FUNCTIONS = {
     "WriteReport": False,
 }
 #: State of central training -> whether it runs models, and its variables in addition to the stores.
-SERVED = (
-    '{"objects":"${ObjectsServerlessEndpoint.EndpointName}","detection":"${DetectionServerlessEndpoint.EndpointName}"}'
-)
+SERVED = "{}"
 CENTRAL_FUNCTIONS = {
     "StartTraining": (
         True,
@@ -69,8 +67,8 @@ ROUTES = {
         {
             "MODELS_BUCKET": "${ModelsBucket}",
             "RUNS_BUCKET": "${RunsBucket}",
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
-            "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
+            "FIRST_VERSIONS": "{}",
+            "FIRST_LABELS": "[]",
         },
     ),
     "GetLatestModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
@@ -101,7 +99,7 @@ ROUTES = {
         False,
         {
             **FLEET,
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
+            "FIRST_VERSIONS": "{}",
             "API_ROLLOUTS": "yes",
             "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
         },
@@ -123,7 +121,7 @@ ROUTES = {
             **STATE_TABLE,
             "STATE_MACHINE_ARN": "${TrainingFederatedTraining}",
             "PROMOTION_ARN": "${PromotionMachine}",
-            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
+            "FIRST_VERSIONS": "{}",
             "API_ROLLOUTS": "yes",
             "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
         },

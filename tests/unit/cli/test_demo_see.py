@@ -51,6 +51,7 @@ def playing(process, deployment, monkeypatch):
     replaced = {
         "edgetrain.sdk.cloud.federation.connect": lambda _connection: None,
         "edgetrain.sdk.models.first_detectors.serve_coco": made.serve_coco,
+        "edgetrain.sdk.models.first_detectors.serve_small_detector": lambda *_: None,
         "edgetrain.sdk.models.pretrained.import_pretrained": lambda _registry: SimpleNamespace(
             source="npm:x", licence="A"
         ),

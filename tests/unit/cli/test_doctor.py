@@ -121,19 +121,16 @@ def test_a_good_account() -> None:
             "--quota-code L-B99A9384",
         ),
         (
-            {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 7.0}]}},
+            {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 3.0}]}},
             "serverless concurrency",
             "fail",
-            (
-                "needs 8 (4 + 2 + 2) request an increase (Service Quotas, SageMaker), "
-                "or deploy with -c serverless_concurrency=2"
-            ),
+            "needs 4 request an increase (Service Quotas, SageMaker), or deploy with -c serverless_concurrency=3",
         ),
         (
-            {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 2.0}]}},
+            {"servicequotas__list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 0.0}]}},
             "serverless concurrency",
             "fail",
-            "-c serve=objects",
+            "-c endpoints=no",
         ),
         (
             {"servicequotas__list_service_quotas": {"Quotas": [TRAINING | {"Value": 0.0}]}},
@@ -216,6 +213,7 @@ def test_the_defaults_fit_a_new_account() -> None:
 def test_only_the_quotas_of_what_is_deployed_count() -> None:
     none = fake_account(servicequotas__list_service_quotas={"Quotas": [{"QuotaName": SERVERLESS, "Value": 0.0}]})
     assert found(none, endpoints=0)["serverless concurrency"].found.endswith("needs 4")
+    assert found(none, endpoints=2)["serverless concurrency"].found.endswith("needs 8 (4 + 2 + 2)")
     result = found(none, are_own_serverless=False, is_shared_serverless=False, training_instance=None)
     assert {finding.level for finding in result.values()} == {"ok"}
 

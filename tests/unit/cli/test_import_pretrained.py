@@ -92,6 +92,8 @@ def test_the_small_detector_is_not_promoted_by_default(edgetrain_, served):
 def test_the_small_detector_becomes_live_on_the_shared_endpoint(edgetrain_, served, monkeypatch, options):
     shared = replace(served, outputs=replace(served.outputs, endpoints={}))
     monkeypatch.setattr(edgetrain.sdk.cloud.federation, "connect", lambda _connection: shared)
+    files = {keys.MODEL_FILE: b"small", keys.DETECTOR_FILE: b"{}"}
+    monkeypatch.setattr("edgetrain.tasks.builtin.objects.pretrained_files", lambda: files)
     assert edgetrain_("models", "import-pretrained", *options).code == 0
     assert live(served) == 1
     edgetrain_(*COMMAND)
