@@ -75,6 +75,7 @@ def up(
     from edgetrain.deployment.restored_copies import warn_if_restored
     from edgetrain.sdk.cloud.keeper_account import keeper_context
     from edgetrain.sdk.cloud.ports import start_on_port
+    from edgetrain.sdk.models.first_detectors import serve_small_detector
     from edgetrain.sdk.models.pretrained import register_first_detector
     from edgetrain.sdk.schedules.acting import pause_schedules
 
@@ -97,7 +98,9 @@ def up(
         deploy_embedded(running.endpoint, reporter.note, only, context=context)
         # A complete deployment gets a small pretrained detector, unless that task already has a version.
         if stacks is None:
-            register_first_detector(connect_federation(connection), reporter.note)
+            federation = connect_federation(connection)
+            register_first_detector(federation, reporter.note)
+            serve_small_detector(connection, federation, reporter.note)
     except BaseException:
         # Stop only a cloud that this call has started.
         if already_running is None:

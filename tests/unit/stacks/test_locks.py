@@ -121,7 +121,9 @@ def test_another_machine_installs_nothing_that_could_fail(system: str, machine: 
 def test_each_extra_adds_its_own_part() -> None:
     parts = {name: names(requirements) for name, requirements in EXTRAS.items()}
     assert "tensorflow" in parts["tasks"]
-    assert {"aws-cdk-cloud-assembly-schema", "aws-cdk-lib", "botocore", "cdk-nag", "constructs", "uv"} == parts["deploy"]
+    assert {"aws-cdk-cloud-assembly-schema", "aws-cdk-lib", "botocore", "cdk-nag", "constructs", "uv"} == parts[
+        "deploy"
+    ]
     assert {"moto", "awslambdaric", "cheroot", "aws-lambda-powertools"} <= parts["local"]
     for extra in parts.keys() - {"dev"}:
         assert set(parts_of(extra)) <= set(parts_of("dev")), extra
