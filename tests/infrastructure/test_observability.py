@@ -25,8 +25,8 @@ ANCHOR = re.compile(r"What to do: docs/runbook\.md#([a-z-]+)$")
 #: Sections without an alarm, which come last.
 OTHERS = {"logs-metrics-and-traces", "delete-what-is-old", "back-up-and-restore"}
 ALARM = "AWS::CloudWatch::Alarm"
-#: Tasks that have an endpoint.
-SERVED = ("Objects", "Detection")
+#: The endpoints of a deployment without settings.
+SERVED = ("Shared",)
 STUCK = ("WatchFleetStuck", "RunSchedulesStuck", "CentralRunSchedulesStuck")
 #: Alarm -> metric, statistic, threshold. Alarms with several metrics follow below.
 WATCHED = {
@@ -46,7 +46,7 @@ WATCHED = {
     "RolloutStalled": (f"{EDGE} AddDeviceReportStalled", "Average", 5),
     **{
         name: found
-        for task in (*SERVED, "Shared")
+        for task in SERVED
         for name, found in {
             f"{task}EndpointErrors": ("AWS/SageMaker Invocation5XXErrors", "Sum", 5),
             f"{task}EndpointLatency": ("AWS/SageMaker ModelLatency", "p99", 5_000_000),
@@ -126,7 +126,7 @@ def test_an_alarm_uses_the_metric_in_its_name(aws: Assembly) -> None:
             assert of == {"FunctionName": f"${{{name.removesuffix('Errors')}Function}}"}
         elif name.startswith("Api"):
             assert of == {"ApiId": "${HttpApi}", "Stage": "api"}
-        elif (task := name.partition("Endpoint")[0]) in (*SERVED, "Shared"):
+        elif (task := name.partition("Endpoint")[0]) in SERVED:
             assert of == {"EndpointName": f"${{{task}ServerlessEndpoint.EndpointName}}", "VariantName": "AllTraffic"}
         elif name in STUCK:
             assert of == {"FunctionName": f"${{{name.removeprefix('Central').removesuffix('Stuck')}Function}}"}

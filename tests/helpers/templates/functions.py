@@ -23,9 +23,7 @@ FUNCTIONS = {
     "WriteReport": False,
 }
 #: State of central training -> whether it runs models, and its variables in addition to the stores.
-SERVED = (
-    '{"objects":"${ObjectsServerlessEndpoint.EndpointName}","detection":"${DetectionServerlessEndpoint.EndpointName}"}'
-)
+SERVED = "{}"
 CENTRAL_FUNCTIONS = {
     "StartTraining": (
         True,
@@ -45,7 +43,7 @@ FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 BUCKETS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}"}
 SHARED = {"SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}
 ENDPOINTS = {"ENDPOINTS": SERVED, **SHARED}
-FIRST_VERSIONS = {"FIRST_VERSIONS": '{"objects": 1, "detection": null}'}
+FIRST_VERSIONS = {"FIRST_VERSIONS": "{}"}
 MACHINES = {**MACHINE, "PROMOTION_ARN": "${PromotionMachine}"}
 #: A function of the API -> its optional layers, its memory, and its variables in addition to its name and log level.
 ROUTES = {
@@ -61,7 +59,7 @@ ROUTES = {
             **MACHINES,
             **SHARED,
             **FIRST_VERSIONS,
-            "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
+            "FIRST_LABELS": "[]",
             "API_ROLLOUTS": "yes",
         },
     ),
