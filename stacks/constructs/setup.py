@@ -65,7 +65,7 @@ SITE_ACTIONS: Final = ("s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:Ge
 INVITATION_ACTIONS: Final = (
     *("cognito-idp:ListUsers", "cognito-idp:ListUserPoolClients", "cognito-idp:AdminGetUser"),
     *("cognito-idp:AdminCreateUser", "cognito-idp:AdminAddUserToGroup"),
-    *("cognito-idp:DescribeUserPool", "cognito-idp:UpdateUserPool"),
+    *("cognito-idp:DescribeUserPool", "cognito-idp:UpdateUserPool", "cognito-idp:TagResource"),
 )
 
 
@@ -137,8 +137,7 @@ class Setup(Construct):
             layers=layers.plain,
             access=access,
             storage=storage,
-            # As a property, a new URL would update `Operator`, and so bring back an operator who was removed.
-            environment={} if operator is None else {"WEB_URL": site.url},
+            environment={},
             memory_mb=limits.LAMBDA_VCPU_MB,
             timeout=TIMEOUT,
             lambdas=lambdas,
@@ -172,10 +171,13 @@ class Setup(Construct):
             # `Operator` then waits for `Setup`, so that the invitation is sent only when the page is there.
             after = [self._create_resource("Setup", SETUP_TYPE, properties, after)]
         if operator is not None:
-            # A resource of its own gets an event only if the address changes,
-            # so an operator who was removed does not return.
             remedy = make_setup_command(prefix, operator=operator, has_coco=False)
-            properties = {"address": operator, "user_pool": identity.pool.user_pool_id, "remedy": remedy}
+            properties = {
+                "address": operator,
+                "user_pool": identity.pool.user_pool_id,
+                "web_url": site.url,
+                "remedy": remedy,
+            }
             self._create_resource("Operator", OPERATOR_TYPE, properties, after)
 
     def _add_asset(self, part: str, archive: Path) -> assets.Asset:

@@ -75,17 +75,13 @@ def test_an_operator_alone_needs_no_bucket_and_cannot_change_a_password(only_ope
     assert text(statement["Resource"]).endswith(":userpool/${People}")
     assert [action.removeprefix("cognito-idp:") for action in statement["Action"]] == [
         *("ListUsers", "ListUserPoolClients", "AdminGetUser", "AdminCreateUser", "AdminAddUserToGroup"),
-        *("DescribeUserPool", "UpdateUserPool"),
+        *("DescribeUserPool", "UpdateUserPool", "TagResource"),
     ]
 
 
-def test_the_page_is_no_property_of_the_operator(only_operator):
-    """A changed property is an event, which would bring back an operator who was removed."""
+def test_the_operator_is_invited_to_the_page(only_operator):
     (operator,) = only_operator.resources(EDGE, OPERATOR).values()
-    assert operator["Properties"].keys() - {"ServiceToken", "ServiceTimeout"} == {"address", "user_pool", "remedy"}
-    function = only_operator.resources(EDGE, "AWS::Lambda::Function")["SetupFunction"]
-    url = only_operator.template(EDGE)["Outputs"]["WebUrl"]["Value"]
-    assert text(function["Properties"]["Environment"]["Variables"]["WEB_URL"]) == text(url)
+    assert text(operator["Properties"]["web_url"]) == text(only_operator.template(EDGE)["Outputs"]["WebUrl"]["Value"])
 
 
 def test_no_export_depends_on_these_settings(aws, only_operator):

@@ -11,7 +11,6 @@ temporary fault into Edgetrain's; its argument names the resource in their messa
 
 import io
 import logging
-import os
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -185,12 +184,9 @@ class SetupResource:
 
 
 def invite_operator(properties: Mapping[str, Any], clients: Clients, attempts: Attempts, command: str) -> str:
-    """Do the work of `Operator`, and return the result. `command` is the remedy for a failure.
-
-    The web app's address, for the mail, is in the environment variable `WEB_URL`.
-    """
+    """Do the work of `Operator`, and return the result. `command` is the remedy for a failure."""
     address = properties["address"]
-    invitation = OperatorInvitation(clients("cognito-idp"), properties["user_pool"], address, os.environ["WEB_URL"])
+    invitation = OperatorInvitation(clients("cognito-idp"), properties["user_pool"], address, properties["web_url"])
 
     def send() -> None:
         with translated("the user pool"):

@@ -9,6 +9,7 @@ An *account* here is a user in the deployment's Cognito user pool, and the role 
 """
 
 import hashlib
+import logging
 import re
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
     from botocore.model import StructureShape
     from mypy_boto3_cognito_idp import CognitoIdentityProviderClient
     from mypy_boto3_cognito_idp.type_defs import AttributeTypeTypeDef, UserTypeTypeDef
+
+logger = logging.getLogger(__name__)
 
 #: The longest user name that is taken from an address. It leaves room for a suffix within the 64 characters of a name.
 MAX_NAME_CHARACTERS: Final = 50
@@ -60,7 +63,12 @@ class OperatorInvitation:
         Raises:
             UserExists: other accounts have all names that the address could get.
         """
-        self._put_page_into_mail()
+        try:
+            self._put_page_into_mail()
+        except ClientError as error:
+            if code_of(error) not in ("AccessDeniedException", "InvalidParameterException"):
+                raise
+            logger.warning("The invitation has no link to the web app, because the user pool refuses it: %s", error)
         person = self._find_person()
         name = self._create_person() if person is None else person["Username"]
         if person is not None and _has_expired(person):
@@ -89,6 +97,9 @@ class OperatorInvitation:
         template["EmailMessage"] = after
         # Cognito reports this former name of the password's validity, but refuses it in an update.
         admin_settings.pop("UnusedAccountValidityDays", None)
+        # Tags with this prefix are AWS's own, and cannot be set.
+        if tags := pool.get("UserPoolTags"):
+            pool["UserPoolTags"] = {key: value for key, value in tags.items() if not key.startswith("aws:")}
         # An update resets every setting that it is not given.
         request = self._idp.meta.service_model.shape_for("UpdateUserPoolRequest")
         settings = {name: pool[name] for name in cast("StructureShape", request).members if name in pool}

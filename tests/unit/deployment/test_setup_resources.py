@@ -12,6 +12,7 @@ from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
+from botocore.exceptions import ClientError
 
 from edgetrain import keys
 from edgetrain.common.invitation_mail import insert_page
@@ -284,15 +285,14 @@ def pools(tmp_path_factory):
 
 
 @pytest.fixture
-def sign_in(pools, monkeypatch):
-    monkeypatch.setenv("WEB_URL", WEB)
+def sign_in(pools):
     for mail in pools.mail.iterdir():
         mail.unlink()
     return pools.sign_in(FakeGateway())
 
 
-def invite(sign_in, address="ada@example.org", request="Create", was="former@example.org"):
-    properties = {"address": address, "user_pool": sign_in.pool_id, "remedy": REMEDY}
+def invite(sign_in, address="ada@example.org", request="Create", was="former@example.org", page=WEB):
+    properties = {"address": address, "user_pool": sign_in.pool_id, "web_url": page, "remedy": REMEDY}
     return send(request, OPERATOR_TYPE, properties, lambda _: sign_in.idp, {"address": was})
 
 
@@ -321,7 +321,7 @@ def test_the_mail_links_to_the_page_and_has_the_password_on_a_line_of_its_own(si
     assert {"ada", find_pool(sign_in.pool_id).users["ada"].password} < set(lines)
 
 
-def test_each_mail_has_the_current_page_and_no_other_setting_changes(sign_in, pools, monkeypatch):
+def test_each_mail_has_the_current_page_and_no_other_setting_changes(sign_in, pools):
     def describe():
         pool = sign_in.idp.describe_user_pool(UserPoolId=sign_in.pool_id)["UserPool"]
         del pool["AdminCreateUserConfig"]["InviteMessageTemplate"]["EmailMessage"], pool["EstimatedNumberOfUsers"]
@@ -333,11 +333,21 @@ def test_each_mail_has_the_current_page_and_no_other_setting_changes(sign_in, po
     sign_in.idp.update_user_pool(UserPoolId=sign_in.pool_id, **POOL_SETTINGS, **more)
     before = describe()
     invite(sign_in, "bob@example.org")
-    monkeypatch.setenv("WEB_URL", "https://moved.example")
-    invite(sign_in, "eve@example.org")
+    invite(sign_in, "eve@example.org", page="https://moved.example")
     links = [re.findall('href="(.*?)"', mail.read_text()) for mail in sorted(pools.mail.iterdir())]
     assert links == [[WEB], [WEB], ["https://moved.example"]]
     assert describe() == before
+
+
+def test_the_operator_is_invited_even_if_the_pool_refuses_the_link(sign_in, pools, monkeypatch, caplog):
+    def refuse(**_):
+        raise ClientError({"Error": {"Code": "InvalidParameterException", "Message": "no such setting"}}, "Update")
+
+    monkeypatch.setattr(sign_in.idp, "update_user_pool", refuse)
+    assert "has mailed a temporary password" in invite(sign_in, page="https://new.example")
+    (mail,) = pools.mail.iterdir()
+    assert "new.example" not in mail.read_text()
+    assert "no such setting" in caplog.text
 
 
 def test_a_template_of_the_user_stays():
