@@ -11,6 +11,7 @@ import os
 import ssl
 import subprocess
 import sys
+import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -37,6 +38,8 @@ HINT: Final = (
     "unless the environment has"
     " uv's own (UV_DEFAULT_INDEX, SSL_CERT_FILE, HTTPS_PROXY)\n"
 )
+#: Layers are built in threads. Without this lock, each would start pip before the first has cached its answer.
+_ASKING_PIP: Final = threading.Lock()
 
 
 def is_installed() -> bool:
@@ -51,7 +54,8 @@ def uv_command(*arguments: str) -> list[str]:
 
 def uv_environment() -> dict[str, str]:
     """Return a copy of this process's environment with pip's settings under uv's names."""
-    options = pip_options()
+    with _ASKING_PIP:
+        options = pip_options()
     if "REQUESTS_CA_BUNDLE" in os.environ:  # pip reads it, too
         options = {"cert": os.environ["REQUESTS_CA_BUNDLE"], **options}
     # Later entries win, so a variable that is already set is never replaced. `caches_elsewhere` moves uv's cache if the

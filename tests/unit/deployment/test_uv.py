@@ -2,6 +2,9 @@
 
 import subprocess
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 
 import pytest
 
@@ -72,6 +75,18 @@ def test_pip_is_asked_for_its_options(tmp_path, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.delenv("PIP_INDEX_URL", raising=False)
     options = uv.pip_options.__wrapped__()
     assert (options["index-url"], options["proxy"]) == (MIRROR, "http://proxy.example:3128")
+
+
+def test_threads_ask_pip_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    @cache
+    def ask_slowly() -> dict[str, str]:
+        time.sleep(0.1)
+        return {}
+
+    monkeypatch.setattr(uv, "pip_options", ask_slowly)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda _: uv.uv_environment(), range(4)))
+    assert ask_slowly.cache_info().misses == 1
 
 
 def test_a_python_without_pip_has_no_options() -> None:
