@@ -17,6 +17,7 @@ from edgetrain.deployment.constructs.layers import EXTRA_DEPENDENCIES, EXTRA_DES
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
+from edgetrain.federated.privacy.accounting import _compute_cohort_epsilon, _compute_sampled_epsilon
 from stacks.project import PROJECT
 from tests.helpers.project import find_handler
 
@@ -305,6 +306,15 @@ def test_the_images_layer_supports_the_accepted_formats(opt: Path) -> None:
     )
     assert done.returncode == 0, done.stderr
     assert done.stdout.split() == ["JPEG", "1024", "683", "PNG", "800", "600", "refused", "view", "0"]
+
+
+def test_the_accounting_layer_computes_what_the_whole_packages_do(opt: Path) -> None:
+    """The layer lacks parts of SciPy, which imports some of its modules only when they are used."""
+    arguments = (((1.1, 0.1, 20),), 1e-5)
+    for compute in (_compute_cohort_epsilon, _compute_sampled_epsilon):
+        program = f"from {compute.__module__} import {compute.__name__} as compute; print(compute(*{arguments}))"
+        printed = subprocess.check_output([sys.executable, "-E", "-S", "-B", "-c", program], cwd=opt / "python")
+        assert float(printed) == pytest.approx(compute(*arguments))
 
 
 def test_a_site_reads_its_data_with_five_layers(archives: LayerArchives, tmp_path: Path) -> None:

@@ -40,6 +40,9 @@ from edgetrain.deployment.targets import Target
 CACHE: Final = Path("build", "layers")
 #: The folder in a layer where Lambda's Python looks for packages.
 SITE: Final = "python/"
+#: A target -> the level of compression of its layers. zlib's default, 6, takes twice as long as 4, and saves 4% of the
+#: upload. A layer for `host` is never uploaded, so it gets the quickest level.
+LEVELS: Final = {"aws": 4, "host": 1}
 
 #: Pillow's modules for AVIF and WebP, and the libraries that only they load. Only sites read these formats.
 IMAGE_FORMATS: Final = (
@@ -51,6 +54,8 @@ UNUSED_POWERTOOLS: Final = (
     *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
     *("idempotency", "kafka", "parser", "streaming"),
 )
+#: The packages in `scipy` that neither dp-accounting nor the rest of SciPy imports.
+UNUSED_SCIPY: Final = ("cluster", "datasets", "fftpack", "io", "odr", "special/_precompute")
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
     ".lock",  # a leftover of uv
@@ -67,6 +72,8 @@ DROPPED: Final = (
     *("pydantic/v1/*", "pydantic/mypy.py"),  # its first version, and its plugin for mypy
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
+    *(f"scipy/{part}/*" for part in UNUSED_SCIPY),
+    *("dp_accounting/*_test.py", "absl/testing/*"),
     *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.
     *("PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*"),
@@ -90,7 +97,7 @@ RUNTIME_PARTS: Final = (
 )
 #: The privacy accounting, and the parts of NumPy that SciPy loads and `dependencies` lacks.
 ACCOUNTING_PARTS: Final = (
-    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "tree/*", "wrapt/*"),
+    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "scipy/*", "tree/*", "wrapt/*"),
     # The first pattern takes the metadata of all packages except NumPy, which `dependencies` has.
     *("[!n]*.dist-info/*", "numpy/f2py/*", "numpy/polynomial/*"),
 )
@@ -206,11 +213,8 @@ def _code_layer(application: Path, target: Target, cache: Path) -> Path:
 
 
 def _write_layer(entries: Mapping[str, bytes], target: Target, archive: Path) -> None:
-    """Write a layer's zip file from `entries`, its files by path, and add their bytecode.
-
-    A layer for `host` is never sent to AWS, so it gets the quickest compression, level 1.
-    """
-    write_zip(with_bytecode(entries, find_compiler(target.python)), archive, 1 if target.name == "host" else None)
+    """Write a layer's zip file from `entries`, its files by path, and add their bytecode."""
+    write_zip(with_bytecode(entries, find_compiler(target.python)), archive, LEVELS[target.name])
 
 
 def _files(folder: Path) -> Mapping[str, Path]:
