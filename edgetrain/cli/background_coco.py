@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.cli import console
+from edgetrain.common.gc_tuning import collect_rarely
 
 #: The process's output, in the cloud's data directory.
 LOG_FILE: Final = "coco.log"
@@ -88,4 +89,5 @@ def _log(line: str) -> None:
 
 
 if __name__ == "__main__":
+    collect_rarely()
     sys.exit(main(Path(sys.argv[1])))

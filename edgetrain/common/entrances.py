@@ -18,8 +18,8 @@ REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=
 #: A counter of the running commands: only the list's length matters. It is not a context variable, because the threads
 #: that a command starts have to see it, too.
 _COMMANDS: Final[list[None]] = []
-#: Whether this process is the program `edgetrain`, so that no code of a caller runs after its command.
-#: `cli/__init__.py` sets it. Only then may Keras's optional libraries be hidden, and `keep_for_good` act.
+#: Whether this process is a program of Edgetrain's, such as `edgetrain`, so that no code of a caller runs after it.
+#: Its entry point sets it. Only then may Keras's optional libraries be hidden, and `keep_for_good` act.
 IS_OWN_PROCESS: Final = ContextVar("is_own_process", default=False)
 
 

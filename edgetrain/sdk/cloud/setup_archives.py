@@ -12,13 +12,10 @@ and `coco` is DETR, whose weights may have to be downloaded.
 import sys
 from pathlib import Path
 
+from edgetrain.common.entrances import IS_OWN_PROCESS
+from edgetrain.common.gc_tuning import collect_rarely
 from edgetrain.deployment.packaging.archive import digest, write_zip
-from edgetrain.deployment.web_bundle import web_bundle
 from edgetrain.errors import EdgetrainError
-from edgetrain.sdk.cloud.web_site import read_bundle
-from edgetrain.sdk.data.sample import build_sample
-from edgetrain.sdk.models.first_detectors import describe_coco
-from edgetrain.sdk.models.pretrained import describe_small_detector
 
 #: The fastest compression, because weights hardly shrink.
 LEVEL = 1
@@ -26,17 +23,31 @@ LEVEL = 1
 
 def write_archive(part: str, application: Path, folder: Path) -> Path:
     """Build a part, and return its archive in `folder`, which is named after its content."""
-    builders = {
-        "web": lambda: read_bundle(web_bundle(application, _say)),
-        "digits": lambda: build_sample(None, _say).to_entries(),
-        "objects": lambda: describe_small_detector().to_entries(),
-        "coco": lambda: describe_coco(_say).to_entries(),
-    }
-    entries = builders[part]()
+    entries = _build_entries(part, application)
     archive = folder / f"{part}-{digest(entries)[:32]}.zip"
     if not archive.exists():
         write_zip(entries, archive, LEVEL)
     return archive
+
+
+def _build_entries(part: str, application: Path) -> dict[str, bytes]:
+    """Return name -> content for a part's archive. Each part imports only what it needs."""
+    if part == "web":
+        from edgetrain.deployment.web_bundle import web_bundle
+        from edgetrain.sdk.cloud.web_site import read_bundle
+
+        return read_bundle(web_bundle(application, _say))
+    if part == "digits":
+        from edgetrain.sdk.data.sample import build_sample
+
+        return build_sample(None, _say).to_entries()
+    if part == "objects":
+        from edgetrain.sdk.models.pretrained import describe_small_detector
+
+        return describe_small_detector().to_entries()
+    from edgetrain.sdk.models.first_detectors import describe_coco
+
+    return describe_coco(_say).to_entries()
 
 
 def main(part: str, application: str, folder: str) -> int:
@@ -57,4 +68,6 @@ def _say(line: str) -> None:
 
 
 if __name__ == "__main__":
+    collect_rarely()
+    IS_OWN_PROCESS.set(True)
     sys.exit(main(*sys.argv[1:]))

@@ -15,6 +15,7 @@ from edgetrain.datasets.builtin_data import own_data
 from edgetrain.sdk.data.importing import build_first_program, import_task
 from edgetrain.server.setup.sample import Sample
 from edgetrain.storage.base import ObjectStore
+from edgetrain.tasks.files.keras_import import loading_own_task
 from edgetrain.tasks.registry import get_task
 
 
@@ -31,7 +32,8 @@ def build_sample(model: str | None, say: Callable[[str], None]) -> Sample:
     task = get_task(SAMPLE_TASK)
     # `split` says how the task's own examples are divided among clients.
     split = own_data(task)
-    built = build_first_program(task, split, model, say)
+    with loading_own_task():
+        built = build_first_program(task, split, model, say)
     with tempfile.TemporaryDirectory(prefix="edgetrain-sample-") as folder:
         federation = wrap_as_federation(folder_stores(Path(folder), MemoryStateTable()))
         # The import's progress is not shown, because it would speak of uploads, and nothing is uploaded here.

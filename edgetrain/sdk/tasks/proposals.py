@@ -158,10 +158,10 @@ def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | No
 
 def _load_generated_task(path: str, reporter: Reporter) -> "Task":
     """Return the task of a file that has just been generated."""
-    from edgetrain.tasks.files.keras_import import loading_generated_task
+    from edgetrain.tasks.files.keras_import import loading_own_task
     from edgetrain.tasks.registry import get_task_lazily
 
-    with loading_generated_task():
+    with loading_own_task():
         return get_task_lazily(path, reporter.note)
 
 

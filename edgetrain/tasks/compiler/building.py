@@ -51,6 +51,7 @@ from edgetrain.tasks.compiler.built_programs import (
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.trainers import trainer_program
 from edgetrain.tasks.compiler.trees import build_trees_program
+from edgetrain.tasks.files.keras_import import import_keras
 from edgetrain.tasks.files.memory import note_obstacle, recall, recorded, remember
 from edgetrain.tasks.files.model_file import MODEL, ShortTask
 from edgetrain.tasks.files.plain_values import text_of
@@ -464,6 +465,7 @@ def _import_preparing() -> Any:
     """Import the module `preparing`, and with it TensorFlow. Raise `ExtraMissing` if a package is not installed."""
     check_versions(OF_TASKS)
     try:
+        import_keras()
         from edgetrain.tasks.compiler import preparing
     except ModuleNotFoundError as error:
         raise ExtraMissing(

@@ -3,8 +3,9 @@
 Importing these takes two fifths of the time of importing Keras (ADR 98). A Keras that was imported without them may
 lack its adapters for the rest of the process, so that is safe only if no code of the user's follows.
 
-A *generated* task is a Python file that Edgetrain writes from the user's data. `sdk/tasks/proposals.py` loads such a
-file within `loading_generated_task`. `model_file.py`, which loads a task's model, calls `import_keras`.
+Edgetrain's *own* tasks are those that it writes from the user's data (`sdk/tasks/proposals.py`), and the sample of a
+new deployment (`sdk/data/sample.py`). Both are loaded within `loading_own_task`. `model_file.py`, which loads a task's
+model, and `building.py`, which compiles it, call `import_keras`.
 """
 
 import sys
@@ -18,28 +19,28 @@ from edgetrain.common.gc_tuning import keep_for_good
 
 #: Keras imports each of these if it is installed, and works without it.
 OPTIONAL_LIBRARIES: Final = ("IPython", "matplotlib", "pandas", "scipy", "sklearn")
-#: True within `loading_generated_task`.
-_IS_GENERATED: Final = ContextVar("is_generated", default=False)
+#: True within `loading_own_task`.
+_IS_OWN_TASK: Final = ContextVar("is_own_task", default=False)
 
 
 @contextmanager
-def loading_generated_task() -> Iterator[None]:
-    """Declare that the block loads only a task's file that Edgetrain has just written."""
-    token = _IS_GENERATED.set(True)
+def loading_own_task() -> Iterator[None]:
+    """Declare that the block loads only a task whose code is Edgetrain's."""
+    token = _IS_OWN_TASK.set(True)
     try:
         yield
     finally:
-        _IS_GENERATED.reset(token)
+        _IS_OWN_TASK.reset(token)
 
 
 def import_keras() -> None:
     """Import Keras, and hide its optional libraries if no code of the user's can need them.
 
-    That is so only if this process is the command `edgetrain` (`IS_OWN_PROCESS`), and not a user's Python program, and
-    only while it loads a task that it has just generated.
+    That is so only if this process is Edgetrain's (`IS_OWN_PROCESS`), and not a user's Python program, and only while
+    it loads one of its own tasks.
     """
     with ExitStack() as stack:
-        if _IS_GENERATED.get() and IS_OWN_PROCESS.get():
+        if _IS_OWN_TASK.get() and IS_OWN_PROCESS.get():
             stack.enter_context(_hide_optional_libraries())
             # This pauses the garbage collector during the import, and exempts the objects that exist then from later
             # collections.
