@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.whole_files import write_files
 from edgetrain.deployment import uv
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed
 
@@ -97,9 +98,7 @@ def with_bytecode(entries: Mapping[str, bytes], compiler: Compiler | None) -> di
         return dict(entries)
     with tempfile.TemporaryDirectory(prefix="edgetrain-bytecode-") as scratch:
         folder = Path(scratch)
-        for name in (name for name in entries if name.endswith(".py")):
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (folder / name).write_bytes(entries[name])
+        write_files(folder, {name: body for name, body in entries.items() if name.endswith(".py")})
         # `-d` sets the folder that the bytecode records for its sources, in place of the temporary one.
         command = [compiler.python, *COMPILE, "-d", OPT, "."]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

@@ -17,13 +17,14 @@ platform: `aws`, or `host` for the embedded cloud on this machine. In the patter
 """
 
 import hashlib
+import re
 import sys
 import sysconfig
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
+from fnmatch import fnmatchcase, translate
 from pathlib import Path
 from typing import Final
 
@@ -159,15 +160,13 @@ def lock_file(application: Path, layer: str) -> Path:
 
 
 def slim(names: Iterable[str], keep: tuple[str, ...]) -> Iterator[str]:
-    """Yield the file names that match a pattern of `keep`, and none of `DROPPED`.
+    """Return the file names that match a pattern of `keep`, and none of `DROPPED`.
 
     A pattern that is in both lists drops nothing. That is how a layer gets files that the other layers drop.
     """
-    dropped = [pattern for pattern in DROPPED if pattern not in keep]
-    for name in names:
-        is_wanted = any(fnmatchcase(name, pattern) for pattern in keep)
-        if is_wanted and not any(fnmatchcase(name, pattern) for pattern in dropped):
-            yield name
+    wanted = re.compile("|".join(map(translate, keep)))
+    dropped = re.compile("|".join(translate(pattern) for pattern in DROPPED if pattern not in keep))
+    return (name for name in names if wanted.match(name) and not dropped.match(name))
 
 
 def kept_files(layer: str, names: Iterable[str]) -> set[str]:

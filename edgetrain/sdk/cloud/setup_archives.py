@@ -11,14 +11,15 @@ and `coco` is DETR, whose weights may have to be downloaded.
 
 import sys
 from pathlib import Path
+from typing import Final
 
 from edgetrain.common.entrances import IS_OWN_PROCESS
 from edgetrain.common.gc_tuning import collect_rarely
 from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.errors import EdgetrainError
 
-#: The fastest compression, because weights hardly shrink.
-LEVEL = 1
+#: A part -> its level of compression. Detectors are not compressed, because weights would shrink only by a tenth.
+LEVELS: Final = {"web": 1, "digits": 1, "objects": 0, "coco": 0}
 
 
 def write_archive(part: str, application: Path, folder: Path) -> Path:
@@ -26,7 +27,7 @@ def write_archive(part: str, application: Path, folder: Path) -> Path:
     entries = _build_entries(part, application)
     archive = folder / f"{part}-{digest(entries)[:32]}.zip"
     if not archive.exists():
-        write_zip(entries, archive, LEVEL)
+        write_zip(entries, archive, LEVELS[part])
     return archive
 
 
