@@ -17,13 +17,14 @@ platform: `aws`, or `host` for the embedded cloud on this machine. In the patter
 """
 
 import hashlib
+import re
 import sys
 import sysconfig
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
+from fnmatch import fnmatchcase, translate
 from pathlib import Path
 from typing import Final
 
@@ -40,6 +41,9 @@ from edgetrain.deployment.targets import Target
 CACHE: Final = Path("build", "layers")
 #: The folder in a layer where Lambda's Python looks for packages.
 SITE: Final = "python/"
+#: A target -> the level of compression of its layers. zlib's default, 6, takes twice as long as 4, and saves 4% of the
+#: upload. A layer for `host` is never uploaded, so it gets the quickest level.
+LEVELS: Final = {"aws": 4, "host": 1}
 
 #: Pillow's modules for AVIF and WebP, and the libraries that only they load. Only sites read these formats.
 IMAGE_FORMATS: Final = (
@@ -51,6 +55,8 @@ UNUSED_POWERTOOLS: Final = (
     *("auth_alpha", "batch", "circuit_breaker", "data_masking", "feature_flags"),
     *("idempotency", "kafka", "parser", "streaming"),
 )
+#: The packages in `scipy` that neither dp-accounting nor the rest of SciPy imports.
+UNUSED_SCIPY: Final = ("cluster", "datasets", "fftpack", "io", "odr", "special/_precompute")
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
     ".lock",  # a leftover of uv
@@ -67,6 +73,8 @@ DROPPED: Final = (
     *("pydantic/v1/*", "pydantic/mypy.py"),  # its first version, and its plugin for mypy
     "aws_lambda_powertools/event_handler/openapi/swagger_ui/*",
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
+    *(f"scipy/{part}/*" for part in UNUSED_SCIPY),
+    *("dp_accounting/*_test.py", "absl/testing/*"),
     *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.
     *("PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*"),
@@ -90,7 +98,7 @@ RUNTIME_PARTS: Final = (
 )
 #: The privacy accounting, and the parts of NumPy that SciPy loads and `dependencies` lacks.
 ACCOUNTING_PARTS: Final = (
-    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "tree/*", "wrapt/*"),
+    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "scipy/*", "tree/*", "wrapt/*"),
     # The first pattern takes the metadata of all packages except NumPy, which `dependencies` has.
     *("[!n]*.dist-info/*", "numpy/f2py/*", "numpy/polynomial/*"),
 )
@@ -152,15 +160,13 @@ def lock_file(application: Path, layer: str) -> Path:
 
 
 def slim(names: Iterable[str], keep: tuple[str, ...]) -> Iterator[str]:
-    """Yield the file names that match a pattern of `keep`, and none of `DROPPED`.
+    """Return the file names that match a pattern of `keep`, and none of `DROPPED`.
 
     A pattern that is in both lists drops nothing. That is how a layer gets files that the other layers drop.
     """
-    dropped = [pattern for pattern in DROPPED if pattern not in keep]
-    for name in names:
-        is_wanted = any(fnmatchcase(name, pattern) for pattern in keep)
-        if is_wanted and not any(fnmatchcase(name, pattern) for pattern in dropped):
-            yield name
+    wanted = re.compile("|".join(map(translate, keep)))
+    dropped = re.compile("|".join(translate(pattern) for pattern in DROPPED if pattern not in keep))
+    return (name for name in names if wanted.match(name) and not dropped.match(name))
 
 
 def kept_files(layer: str, names: Iterable[str]) -> set[str]:
@@ -206,11 +212,8 @@ def _code_layer(application: Path, target: Target, cache: Path) -> Path:
 
 
 def _write_layer(entries: Mapping[str, bytes], target: Target, archive: Path) -> None:
-    """Write a layer's zip file from `entries`, its files by path, and add their bytecode.
-
-    A layer for `host` is never sent to AWS, so it gets the quickest compression, level 1.
-    """
-    write_zip(with_bytecode(entries, find_compiler(target.python)), archive, 1 if target.name == "host" else None)
+    """Write a layer's zip file from `entries`, its files by path, and add their bytecode."""
+    write_zip(with_bytecode(entries, find_compiler(target.python)), archive, LEVELS[target.name])
 
 
 def _files(folder: Path) -> Mapping[str, Path]:
