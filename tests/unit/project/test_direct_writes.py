@@ -64,7 +64,6 @@ ALLOWED = {
         "common/archives.py": 2,
         "common/temporary_folder.py": 1,
         "server/operations/answer_file.py": 1,
-        "deployment/packaging/bytecode.py": 1,
         "models/runtime/trainers/own_folder.py": 1,
         "sdk/device/adding.py": 2,
         "sdk/models/predictions.py": 1,
