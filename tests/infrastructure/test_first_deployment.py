@@ -4,6 +4,7 @@ import json
 import os
 import time
 import zipfile
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,8 @@ from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import CENTRAL, EDGE, INFERENCE, OBSERVABILITY, STACKS, Assembly
 
+OF_OTHER_DEPLOYMENTS = ("expire_updates", "site_wake", "site_courier", "site_train")
+
 
 def list_needed(assembly: Assembly, stack: str) -> set[str]:
     artifacts = json.loads((assembly.folder / "manifest.json").read_text())["artifacts"]
@@ -29,7 +32,7 @@ def list_needed(assembly: Assembly, stack: str) -> set[str]:
     return {stack}.union(*(list_needed(assembly, one) for one in direct))
 
 
-def test_the_main_stack_brings_neither_central_training_nor_alarms(aws: Assembly) -> None:
+def test_the_main_stack_brings_neither_central_training_nor_the_dashboard(aws: Assembly) -> None:
     assert list_needed(aws, MAIN_STACK) == set(STACKS) - set(LATER_STACKS)
 
 
@@ -89,7 +92,7 @@ def test_handlers_have_the_same_bytes_and_readable_modes(aws: Assembly, elsewher
         {file.name: file.read_bytes() for file in one.folder.glob("handlers/*")} for one in (aws, elsewhere)
     )
     assert usual == other
-    assert len(usual) >= 60
+    assert len(usual) == len([*ROOT.glob("lambdas/*/*/handler.py")]) - len(OF_OTHER_DEPLOYMENTS)
     for file in elsewhere.folder.glob("asset.*.zip"):
         with zipfile.ZipFile(file) as archive:
             assert {entry.external_attr >> 16 for entry in archive.infolist()} == {0o100644}
@@ -155,8 +158,13 @@ def test_a_new_account_needs_one_endpoint_and_no_cloudfront(small: Assembly) -> 
     assert client["CallbackURLs"] == client["LogoutURLs"] == ["http://localhost:4580/"]
 
 
-def test_the_readmes_deployment_prints_few_outputs_and_ends_with_what_to_do(tmp_path: Path) -> None:
-    assembly = synthesise(aws_target("x86_64"), tmp_path, operator="ada@example.org", endpoints="shared")
+def test_the_readmes_deployment_is_small_and_ends_with_what_to_do(tmp_path: Path) -> None:
+    assembly = synthesise(aws_target("x86_64"), tmp_path, operator="ada@example.org")
+    templates = [assembly.raw_template(stack) for stack in list_needed(assembly, MAIN_STACK)]
+    kinds = Counter(one["Type"] for template in templates for one in template["Resources"].values())
+    assert kinds.total() <= 300
+    assert kinds["AWS::Lambda::Function"] <= 32
+    assert kinds["AWS::SageMaker::Endpoint"] == 1
     outputs = {stack: sorted(assembly.raw_template(stack)["Outputs"]) for stack in list_needed(assembly, MAIN_STACK)}
     assert sum(map(len, outputs.values())) <= 30
     # The CDK prints them in this order, and after them only the stack's ARN.

@@ -211,7 +211,7 @@ def test_no_role_reads_both_updates_and_seeds(settled: Assembly) -> None:
             opening.add(role)
     assert seen > 40
     assert opening == {f"{KEEPER}/KeepMasksFunctionRole"}
-    assert {f"{FEDERATED}/AggregateTileFunctionRole", f"{EDGE}/AddUpdateFunctionRole"} <= reading
+    assert {f"{FEDERATED}/AggregateTileFunctionRole", f"{EDGE}/RoundsFunctionRole"} <= reading
     assert not reading & opening
 
 

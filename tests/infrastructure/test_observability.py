@@ -17,7 +17,7 @@ from edgetrain.sdk.cloud.deployed_settings import find_settings
 from stacks.project import PROJECT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES
-from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, OBSERVABILITY, Assembly, text
+from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, INFERENCE, OBSERVABILITY, Assembly, text
 
 TOPIC = "arn:aws:sns:eu-central-1:123456789012:alarms"
 RUNBOOK = (PROJECT / "docs" / "runbook.md").read_text()
@@ -267,7 +267,8 @@ def test_by_default_the_operator_subscribes(aws: Assembly, with_address: Assembl
     subscriptions = raw(assembly, "AWS::SNS::Subscription")
     assert [one["Properties"]["Endpoint"] for one in subscriptions.values()] == ["ada@example.org"]
     assert subscriptions.keys() == raw(with_address, "AWS::SNS::Subscription").keys()
-    assert find_settings({EDGE: assembly.raw_template(EDGE)}) == {}, "so that the alarms follow the next operator"
+    templates = {stack: assembly.raw_template(stack) for stack in (EDGE, INFERENCE)}
+    assert find_settings(templates) == {}, "so that the alarms follow the next operator"
     assert not raw(aws, "AWS::SNS::Subscription")
 
 
