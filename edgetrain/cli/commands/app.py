@@ -20,7 +20,7 @@ Try next, in {folder}:
   npm ci --omit=dev               # the CDK's command line
   npx cdk bootstrap               # once for each account and region
   edgetrain doctor --target aws   # what your AWS account and this machine lack
-  npx cdk deploy EdgetrainEdge    # to AWS; its last output names the next step
+  npx cdk deploy EdgetrainEdge -c operator=YOU@example.org   # to AWS
 The Lambda functions are in lambdas/, the stacks in stacks/, the web app in web/."""
 
 

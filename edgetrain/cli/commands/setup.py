@@ -39,18 +39,18 @@ def setup(
         console.result_with_advice(f"{title + ':':<15}{text}")
     if (document.web_url or "").startswith(LOCAL_SITE):
         console.note("Without CloudFront, the web app answers while `edgetrain web serve` runs on this machine.")
-    if document.coco != "failed":  # a failure has been reported already
-        console.note(CocoOutcome(document.coco).describe())
     # Only a deployment on AWS has a link to the AWS console.
     show_not_deployed(document.not_deployed, is_aws=document.console_url is not None)
     if document.run_input is None:
         console.note("Task digits is in use without imported data, so the sample data were left out.")
-        return
-    if document.console_url is not None:
-        console.note("To start a run, open the state machine, choose Start execution, and paste the input.")
-    task = document.run_input["task"]
-    rounds = document.run_input["rounds"]
-    console.note(f"`edgetrain federate --task {task} --rounds {rounds}` starts that run from here.")
+    else:
+        if document.console_url is not None:
+            console.note("To start a run, open the state machine, choose Start execution, and paste the input.")
+        task = document.run_input["task"]
+        rounds = document.run_input["rounds"]
+        console.note(f"`edgetrain federate --task {task} --rounds {rounds}` starts that run from here.")
+    # This may be a failure, which would be overlooked further up.
+    console.note(CocoOutcome(document.coco, document.coco_failure).describe())
 
 
 def _lines(document: "SetupDocument") -> dict[str, str]:
@@ -63,7 +63,7 @@ def _lines(document: "SetupDocument") -> dict[str, str]:
     elif document.operator is not None:
         lines["Operator"] = f"{document.operator}, whose password is unchanged"
     elif document.web_url is not None:
-        lines["Operator"] = "to create an account, run `edgetrain setup --operator NAME`"
+        lines["Operator"] = "to invite one, run `edgetrain setup --operator NAME`"
     lines["State machine"] = document.console_url or document.state_machine_arn
     if document.run_input is not None:
         lines["Input"] = json.dumps(document.run_input)

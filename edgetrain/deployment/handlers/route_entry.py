@@ -87,6 +87,9 @@ def make_answerer(logger: Logger) -> Callable[[Route, dict[str, Any]], dict[str,
     environment variable `CHANGES_TABLE`, calls that change something are recorded in that table with their caller,
     for `GET /changes`.
     """
+    from edgetrain.server.api.routes import ROUTES
+
+    without_storage = {route.key for route in ROUTES.values() if "storage_unavailable" not in route.errors}
     table = os.environ.get(CHANGES_TABLE)
     call = _make_recording_caller(table, logger) if table else operator.call
     explain_refusal = make_gate()
@@ -94,7 +97,7 @@ def make_answerer(logger: Logger) -> Callable[[Route, dict[str, Any]], dict[str,
     def answer(route: Route, event: dict[str, Any]) -> dict[str, Any]:
         code = None
         try:
-            if (reason := explain_refusal()) is not None:
+            if event.get("routeKey") not in without_storage and (reason := explain_refusal()) is not None:
                 raise ServiceBusy(reason, code="storage_unavailable", retry_after=10)
             response = call(route, request_of(event))
         except RequestRefused as error:

@@ -124,7 +124,7 @@ class _Examination:
                     level("stacks", ", ".join(unwell), f"read their events in CloudFormation, then `{deploy}`")
                 )
             else:
-                self._report(ok("stacks", f"{len(stacks)} deployed"))
+                self._report(ok("stacks", ", ".join(stacks)))
             with self._report_errors("release"):
                 if (deployed := read_release(self._connection, flat)) is not None:
                     self._report(judge_release(deployed))

@@ -18,6 +18,8 @@ from edgetrain.errors import HubUnavailable, PackageMissing
 #: A training job gets one (`edgetrain.tasks.files.job_archive`).
 FOLDER_VARIABLE: Final = "EDGETRAIN_PRETRAINED_FOLDER"
 WEIGHTS_FILE: Final = "model.safetensors"
+#: For a slow mirror, `HF_HUB_ETAG_TIMEOUT` may be set to decades, on which the HTTP library fails.
+MAX_TIMEOUT_SECONDS: Final = 86_400
 
 
 @dataclass(frozen=True)
@@ -82,6 +84,8 @@ class HubWeights:
         cached = try_to_load_from_cache(self.repository, WEIGHTS_FILE, revision=self.revision)
         if isinstance(cached, str):
             return Path(cached)
+        # The download reads this constant, whatever it is given.
+        constants.HF_HUB_ETAG_TIMEOUT = min(constants.HF_HUB_ETAG_TIMEOUT, MAX_TIMEOUT_SECONDS)
         say(f"downloading {self.repository} ({self.size / 1e6:.0f} MB) from the Hugging Face hub")
         try:
             if fail_fast:

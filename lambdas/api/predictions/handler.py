@@ -18,8 +18,8 @@ measures = Measures()
 is_open_here = partial(is_open, get_model=stores.models.get, get_run=stores.runs.get)
 handler = serve_routes(
     measures,
-    MakePredictions=partial(deadline.call, make_predictions, stores.endpoints),
-    DetectObjects=partial(deadline.call, detect_objects, stores.images, stores.endpoints, measures),
+    MakePredictions=partial(deadline.call, partial(make_predictions, stores.endpoints)),
+    DetectObjects=partial(deadline.call, partial(detect_objects, stores.images, stores.endpoints, measures)),
     ListServedTasks=partial(list_served_tasks, stores.catalogue, stores.first_versions),
     GetServedTask=partial(get_served_task, stores.catalogue, stores.first_versions, is_open_here),
 )

@@ -178,6 +178,8 @@ def test_crashes_and_throttling_are_named(used, monkeypatch):
         failed = {finding.what: finding for finding in deployment(used).doctor().findings if finding.level == "fail"}
     assert failed.keys() == {
         "GET /tasks",
+        "GET /rounds/{id}/outcome",
+        "GET /models/{task}/promotions/{id}",
         "GET /trainings",
         "GET /plans/options",
         "POST /plans",

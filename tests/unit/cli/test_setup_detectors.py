@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from huggingface_hub import constants
 
 import edgetrain.sdk.cloud.federation
 from edgetrain import keys
@@ -115,6 +116,19 @@ def test_a_hub_that_does_not_answer_is_not_retried_and_the_operator_is_invited(e
     assert "coco was left out" in outcome.stderr
     hub.body = WEIGHTS
     assert edgetrain_(*COMMAND).document["coco"] == "live"
+
+
+def test_a_failure_is_the_last_line(edgetrain_, shared, hub):
+    hub.body = None
+    assert "coco was left out" in edgetrain_("setup", "--coco").stderr.splitlines()[-1]
+
+
+def test_a_time_out_of_decades_is_shortened(edgetrain_, shared, hub, monkeypatch):
+    monkeypatch.setattr(constants, "HF_HUB_ETAG_TIMEOUT", 1_500_000_000)
+    waited = []
+    monkeypatch.setattr("huggingface_hub.get_hf_file_metadata", lambda _, timeout: waited.append(timeout))
+    assert edgetrain_(*COMMAND).document["coco"] == "live"
+    assert waited == [constants.HF_HUB_ETAG_TIMEOUT] == [86_400]
 
 
 @pytest.mark.parametrize("has_manifest", [False, True])

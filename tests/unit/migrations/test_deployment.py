@@ -391,6 +391,7 @@ def test_routes_and_ticks_wait_for_their_own_stack_and_then_ask_no_more(table, m
     tick({}, FakeContext())
     assert (refused["statusCode"], refused["headers"]["Retry-After"], ticks) == (503, "10", [])
     assert "being migrated" in refused["body"]
+    assert route({"routeKey": "GET /openapi.json"}, FakeContext())["statusCode"] == 204, "it reads no stored data"
     migrate(table, part="api")
     table.requests.clear()
     assert [(route({}, FakeContext())["statusCode"], tick({}, FakeContext())) for _ in range(3)] == [(204, {})] * 3
