@@ -13,6 +13,7 @@ it, and ends. A *pointer* names a task's current data set or program, and `SERVE
 writes an object once must also be allowed to read it, because a repeated write reads what is there.
 """
 
+import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -68,7 +69,7 @@ from edgetrain.deployment.constructs.rounds import READS_BUDGETS
 from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
 from edgetrain.deployment.constructs.storage import Storage
-from edgetrain.deployment.naming import FORMAT_OUTPUTS
+from edgetrain.deployment.naming import DEPLOYMENT_TAG, FORMAT_OUTPUTS
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.migrations.deployment.catalogue import FORMAT
@@ -213,7 +214,7 @@ class CentralStack(Stack):
                 "TRAINING_IMAGE": image.uri,
                 "TRAINING_ROLE_ARN": job_role.role_arn,
                 "TRAINING_INSTANCE_TYPE": settings.instance_type,
-                "TRAINING_DEPLOYMENT": deployment,
+                "TRAINING_TAGS": json.dumps({DEPLOYMENT_TAG: deployment}),
                 "TRAINING_GPUS": "yes" if settings.trains_on_gpus else "no",
                 **({} if storage.key is None else {"TRAINING_KEY_ARN": storage.key.key_arn}),
             },

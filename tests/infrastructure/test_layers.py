@@ -267,7 +267,7 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "RETRAIN_INPUT": "null",
     }
     stores |= dict.fromkeys(("TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS"), "x")
-    stores["TRAINING_DEPLOYMENT"] = "Edgetrain"
+    stores["TRAINING_TAGS"] = "{}"
     with subprocess.Popen(
         # -I -S: neither this environment's packages nor the checkout are on the path.
         [sys.executable, "-I", "-S", "-c", IMPORT, str(opt / "python"), str(runtime)],

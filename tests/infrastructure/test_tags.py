@@ -1,5 +1,7 @@
 """The tag for costs. test_prefix.py checks it on the operator's stacks."""
 
+import json
+
 from cfnlint.schema import PROVIDER_SCHEMA_MANAGER
 
 from tests.helpers.templates.reading import CENTRAL, SITE_WITH_JOBS, SITES, STACKS, Assembly, read_tags
@@ -17,7 +19,7 @@ def test_a_site_and_its_jobs_have_the_name_of_its_stack(sites: Assembly) -> None
 
 def test_central_trainings_get_the_tag_of_their_stack(aws: Assembly) -> None:
     function = aws.resources(CENTRAL, "AWS::Lambda::Function")["StartTrainingFunction"]
-    assert function["Properties"]["Environment"]["Variables"]["TRAINING_DEPLOYMENT"] == read_tags(aws)[CENTRAL][TAG]
+    assert json.loads(function["Properties"]["Environment"]["Variables"]["TRAINING_TAGS"]) == read_tags(aws)[CENTRAL]
 
 
 def test_a_new_tag_replaces_no_resource(aws: Assembly, sites: Assembly) -> None:

@@ -8,11 +8,11 @@ steps.
 boto3 client, and `PATIENT` gives it the long time-outs of a state.
 """
 
+import json
 import os
 from collections.abc import Mapping
 
 from edgetrain.deployment.handlers.lambda_runtime import PATIENT, client, named
-from edgetrain.deployment.naming import DEPLOYMENT_TAG
 from edgetrain.server.central.start_training import Platform
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.central.jobs import SageMakerJobs
@@ -23,12 +23,12 @@ def platform(environment: Mapping[str, str] = os.environ) -> Platform:
     """Return what StartTraining needs to describe a SageMaker job: image, role, default instance type and buckets.
 
     `TRAINING_GPUS` is "yes" if the image supports GPUs. `TRAINING_KEY_ARN` is set only if the buckets have a
-    customer-managed key. `TRAINING_DEPLOYMENT` is the value of the tag for costs.
+    customer-managed key. `TRAINING_TAGS` has the jobs' tags in JSON.
     """
     names = ("TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS")
     image, role_arn, instance_type, gpus = named(environment, *names)
     data, models = named(environment, "DATA_BUCKET", "MODELS_BUCKET")
-    (deployment,) = named(environment, "TRAINING_DEPLOYMENT")
+    (tags,) = named(environment, "TRAINING_TAGS")
     return Platform(
         image,
         role_arn,
@@ -36,7 +36,7 @@ def platform(environment: Mapping[str, str] = os.environ) -> Platform:
         {"data": data, "models": models},
         trains_on_gpus=gpus == "yes",
         key_arn=environment.get("TRAINING_KEY_ARN"),
-        tags={DEPLOYMENT_TAG: deployment},
+        tags=json.loads(tags),
     )
 
 

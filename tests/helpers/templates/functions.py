@@ -27,7 +27,7 @@ SERVED = "{}"
 CENTRAL_FUNCTIONS = {
     "StartTraining": (
         True,
-        {"TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS", "TRAINING_DEPLOYMENT"},
+        {"TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS", "TRAINING_TAGS"},
     ),
     "ScoreModel": (True, set()),
     "RegisterModel": (False, set()),

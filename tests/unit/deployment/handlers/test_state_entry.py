@@ -36,7 +36,7 @@ CENTRAL = {
     "TRAINING_IMAGE": "image",
     "TRAINING_INSTANCE_TYPE": "ml.m5.xlarge",
     "TRAINING_GPUS": "no",
-    "TRAINING_DEPLOYMENT": "BlueEdgetrain",
+    "TRAINING_TAGS": '{"edgetrain:deployment": "BlueEdgetrain"}',
     "TRAINING_ROLE_ARN": "arn:aws:iam::123456789012:role/job",
 }
 #: States that run a model.
