@@ -33,8 +33,8 @@ NOT_IN_THE_REPOSITORY = {
     *("DYNAMIC_UPDATE_SLICE", "XlaDynamicUpdateSlice", "min_train_nodes", "secure_mode", "bleu_score", "yr_renovated"),
     # A file of Speech Commands.
     "0a7c2a8d_nohash_0",
-    # An earlier alarm.
-    "ScoresDrifted",
+    # Earlier alarms, and an earlier output.
+    *("ScoresDrifted", "DetectObjectsErrors", "AlarmTopicArn"),
 }
 TO_WORDS = bytes(byte if re.match(rb"\w", bytes([byte])) else ord(" ") for byte in range(256))
 

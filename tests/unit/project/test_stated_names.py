@@ -8,7 +8,10 @@ from tests.helpers.project import ROOT
 DOCS = ROOT / "docs"
 OPTION = r"--[a-z][a-z-]+"
 #: Options of pip, the CDK, Flower, the benchmarks and the tests on AWS.
-FOREIGN_OPTIONS = {"--no-deps", "--force-reinstall", "--exclusively", "--run-config", "--write", "--tear-down"}
+FOREIGN_OPTIONS = {
+    *("--no-deps", "--force-reinstall", "--exclusively", "--require-approval"),
+    *("--run-config", "--write", "--tear-down"),
+}
 
 
 def test_an_option_that_is_named_without_its_command_exists():
