@@ -275,11 +275,11 @@ def add_stacks(
     for child in app.node.children:
         Stack.of(child).add_stack_tag(DEPLOYMENT_TAG, deployment)
     # The CDK ends with the outputs of the last stack. The API's names a further command only if one is needed.
+    command = f"{make_setup_command(prefix)}  # adds what is missing, and shows the page and a first run"
     if setup_files is None or settings.setup.operator is None:
-        command = make_setup_command(prefix, operator="NAME")
-        add_outputs(edge, {NEXT_STEP: f"{command}  # to sign in, you need an account"})
-    command = make_setup_command(prefix)
-    add_outputs(observability, {NEXT_STEP: f"{command}  # adds what is missing, and shows the page and a first run"})
+        command = f"{make_setup_command(prefix, operator='NAME')}  # to sign in, you need an account"
+        add_outputs(edge, {NEXT_STEP: command})
+    add_outputs(observability, {NEXT_STEP: command})
     nag.check(app)
 
 

@@ -213,7 +213,8 @@ def test_an_upgrade_keeps_the_settings_and_the_page_and_invites_nobody(reader: R
     kept = ("ApiUrl", "WebUrl", "SignInUrl", "DataBucket", "LedgerTable", "PublisherKeyId", "StateMachineArn")
     assert [after[name] for name in kept] == [before[name] for name in kept]
     assert b"<title>" in read_site_file(account, "index.html")
-    assert (people.list_users(UserPoolId=after["UserPoolId"])["Users"], len(read_mails(reader))) == ([], 1)
+    assert people.list_users(UserPoolId=after["UserPoolId"])["Users"] == []
+    assert len([*(reader.folder.parent / "account" / MAIL).iterdir()]) == 1
     # A failure of the clean-up does not fail a stack.
     history = account.client("cloudformation").get_paginator("describe_stack_events")
     events = [one for stack in stacks for one in history.paginate(StackName=stack).search("StackEvents")]
@@ -227,7 +228,11 @@ def test_the_guided_way_from_an_empty_account_to_a_round_and_a_detection_and_bac
     reader: Reader, account: Connection
 ) -> None:
     (printed,) = replace(reader, section="The guided way").follow(instead={"deploy": "deploy --yes"}).values()
-    assert re.search(r"^The deployment works: (\d+) of \1 checks are ok", printed, re.MULTILINE), printed
+    passed, checks = map(
+        int, re.search(r"^The deployment works: (\d+) of (\d+) checks", printed, re.MULTILINE).groups()
+    )
+    assert checks - passed == 1, printed
+    assert re.search(r"alarms: they notify nobody\s+-> deploy with -c alarm_email=", printed), "ada has no address"
     lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))
     assert lines["First run"] == "edgetrain federate --task digits --rounds 3 --cloud aws"
     assert lines["Input"] in reader.page.read_text()

@@ -14,13 +14,11 @@ def check_alarm_topics(connection: Connection) -> Iterator[Finding]:
     """Yield a finding for each topic of the deployment. A user's own topic (`alarm_topic_arn`) is not among them."""
     for _, arn in list_resources(connection, TOPIC):
         pages = connection.client("sns").get_paginator("list_subscriptions_by_topic").paginate(TopicArn=arn)
+        subscriptions = [one["SubscriptionArn"] for page in pages for one in page["Subscriptions"]]
         # A subscription has a word such as `PendingConfirmation` in place of its ARN unless it is confirmed.
-        if any(one["SubscriptionArn"].startswith("arn:") for page in pages for one in page["Subscriptions"]):
+        if any(one.startswith("arn:") for one in subscriptions):
             yield ok("alarms", "their topic has a confirmed subscription")
-        else:
-            name = arn.rpartition(":")[2]
-            yield warn(
-                "alarms",
-                "they notify nobody",
-                f"confirm the mail that SNS has sent; without one, subscribe to the topic {name} in SNS's console",
-            )
+            continue
+        first = "confirm the mail that SNS has sent" if subscriptions else "deploy with -c alarm_email=ADDRESS"
+        name = arn.rpartition(":")[2]
+        yield warn("alarms", "they notify nobody", f"{first}, or subscribe to the topic {name} in SNS's console")
