@@ -1,6 +1,6 @@
 """Reads the logs of the deployed Lambda functions from CloudWatch Logs.
 
-A function is called by the name of the Step Functions state or the API route that it serves, such as `TrainClient`.
+A function is called by the name of its Step Functions state, such as `TrainClient`, or by that of its group of routes.
 `state` stands for that name here, and `groups` maps it to the function's log group.
 """
 

@@ -9,8 +9,8 @@ codes, description, and the scopes of which a token needs one. `IMAGE`, `OBJECTS
 `OF_ENDPOINT` are groups of error codes, whereas `patterns` has patterns of S3 keys. `records` says what the record of
 changes keeps of a call; with `CHANGES_NOTHING` and `NAMELESS` it keeps nothing.
 
-A route's `Needs` has the names of its `variables`, which grant nothing, its IAM grants in `access`, and API
-Gateway's `rate` and `burst`. Its `extras` are optional groups of libraries, here those for images.
+A route's `Needs` has the names of its `variables`, which grant nothing, its IAM grants in `access`, and API Gateway's
+`rate` and `burst`. Its `extras` are optional groups of libraries, here those for images.
 """
 
 from typing import Annotated, Final
