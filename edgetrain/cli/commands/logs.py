@@ -19,7 +19,7 @@ def logs(
     function: Annotated[
         str | None,
         typer.Argument(
-            metavar="[FUNCTION]", help="Name of the function's state, such as TrainClient (default: all functions)."
+            metavar="[FUNCTION]", help="A function, such as TrainClient or Predictions (default: all functions)."
         ),
     ] = None,
     *,
