@@ -78,7 +78,8 @@ def test_alarms_and_dashboard_refer_to_deployed_resources(player: Player) -> Non
     alarms = {alarm["AlarmName"]: alarm for alarm in client("cloudwatch").describe_alarms()["MetricAlarms"]}
     (failed,) = (alarm for name, alarm in alarms.items() if "RunFailed" in name)
     arn = player.federation.outputs.state_machine_arn
-    assert failed["Dimensions"] == [{"Name": "StateMachineArn", "Value": arn}]
+    (counted,) = (query["MetricStat"]["Metric"] for query in failed["Metrics"] if query["Id"] == "failed")
+    assert counted["Dimensions"] == [{"Name": "StateMachineArn", "Value": arn}]
     (name,) = (dashboard["DashboardName"] for dashboard in client("cloudwatch").list_dashboards()["DashboardEntries"])
     body = json.loads(client("cloudwatch").get_dashboard(DashboardName=name)["DashboardBody"])
     drawn = json.dumps(body)

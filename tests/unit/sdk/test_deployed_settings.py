@@ -60,7 +60,7 @@ def test_the_address_of_the_further_alarms_stays_until_the_main_stack_has_alarms
         "EdgetrainEdge": {"PICTURES_BUCKET": "data", "Alarm": alarm},
         "EdgetrainObservability": {"Protocol": "email", "Endpoint": "old@example.org"},
     }
-    assert find_settings(templates) == expected
+    assert find_settings(templates) == expected | {"endpoints": "no"}
 
 
 def test_a_keeper_that_is_no_longer_used_brings_no_setting_back():
