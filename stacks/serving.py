@@ -76,7 +76,8 @@ def read_serving_settings(app: App) -> Serving:
     tasks = _parse_tasks(str(read_setting("serve", "")), endpoints)
     if not tasks and read_setting("instance_type"):
         raise UsageError(
-            "instance_type has no effect, because no task has its own endpoint: expected shared_instance_type"
+            "instance_type has no effect, because no task has its own endpoint: "
+            "expected shared_instance_type, or also endpoints=yes"
         )
     # The account's quota of serverless concurrency is divided among the endpoints, which gives the defaults.
     shares = choose_shares(len(tasks))

@@ -85,7 +85,7 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
             {"operator": "ada"},
             "operator is 'ada': expected an e-mail address like ada@example.org, to which Cognito mails the password",
         ),
-        ({"instance_type": "large"}, "instance_type is 'large': expected one like ml.c5.large"),
+        ({"instance_type": "large", "endpoints": "yes"}, "instance_type is 'large': expected one like ml.c5.large"),
         ({"retrain": "daily"}, "retrain is 'daily': expected one like rate(7 days) or cron(0 3 ? * SUN *)"),
     ],
 )
