@@ -80,6 +80,11 @@ class Access:
     executions: tuple[tuple[ExecutionAction, str], ...] = ()
 
 
+def unite[Item](groups: Iterable[Iterable[Item]]) -> tuple[Item, ...]:
+    """Return the items of all groups in their order, without repeats."""
+    return tuple(dict.fromkeys(chain.from_iterable(groups)))
+
+
 def merge_access(parts: Sequence[Access]) -> Access:
     """Return exactly the rights of all parts together, without repeats, because IAM limits the size of a role."""
     return Access(
@@ -90,7 +95,7 @@ def merge_access(parts: Sequence[Access]) -> Access:
         endpoints=_merge_patterns(part.endpoints for part in parts),
         answers=_merge_patterns(part.answers for part in parts),
         describes_jobs=any(part.describes_jobs for part in parts),
-        executions=tuple(dict.fromkeys(pair for part in parts for pair in part.executions)),
+        executions=unite(part.executions for part in parts),
     )
 
 
@@ -98,7 +103,7 @@ def _merge_objects(parts: Sequence[Objects]) -> Objects:
     return Objects(
         reads=_merge_patterns(part.reads for part in parts),
         reads_versions=_merge_patterns(part.reads_versions for part in parts),
-        # The parts differ in `tells_missing`, so the prefixes that it stands for are spelt out.
+        # Only some parts may list the keys that they read, so `lists` names each prefix.
         lists=_merge_patterns(part.list_prefixes() for part in parts),
         tells_missing=False,
         writes=_merge_patterns(part.writes for part in parts),
@@ -111,7 +116,7 @@ def _merge_objects(parts: Sequence[Objects]) -> Objects:
 
 def _merge_patterns(groups: Iterable[Iterable[str]]) -> tuple[str, ...]:
     """Return the patterns of all groups, except those that another one includes."""
-    patterns = dict.fromkeys(chain.from_iterable(groups))
+    patterns = unite(groups)
     return tuple(one for one in patterns if not any(other != one and fnmatchcase(one, other) for other in patterns))
 
 

@@ -97,7 +97,7 @@ class FolderOptions:
 
     @property
     def names_clients(self) -> bool:
-        """Whether each file is a client, because neither `--client-column` nor `--clients` is given."""
+        """Whether each file is a client. That is so unless `--client-column` or `--clients` is given."""
         return self.clients is None and self.tables.client_column is None
 
     @property

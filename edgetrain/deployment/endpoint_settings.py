@@ -11,7 +11,7 @@ from edgetrain.contracts.detectors import PRETRAINED_TASK
 
 #: The tasks that have their own endpoint with `endpoints=yes`. The pretrained task has a model from the beginning, and
 #: the endpoint of "detection" waits until one is trained.
-DETECTOR_TASKS: Final = (PRETRAINED_TASK, "detection")
+OWN_ENDPOINT_TASKS: Final = (PRETRAINED_TASK, "detection")
 #: The default concurrency of the shared endpoint and of a task's own. It does not follow the number of tasks,
 #: because an update would then raise some endpoints while those that it removes still exist (docs/adr/0011).
 SHARED_CONCURRENCY: Final = 4
@@ -35,7 +35,7 @@ def list_served_tasks(serve: str | None, endpoints: str | None) -> tuple[str, ..
     if serve:
         # `serve` is a list of tasks with commas, and has precedence. `dict.fromkeys` drops repeats and keeps the order.
         return tuple(dict.fromkeys(part.strip() for part in serve.split(",") if part.strip()))
-    return DETECTOR_TASKS if endpoints == "yes" else ()
+    return OWN_ENDPOINT_TASKS if endpoints == "yes" else ()
 
 
 def choose_shares(tasks: int) -> Shares:

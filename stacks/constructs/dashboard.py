@@ -12,7 +12,7 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 from constructs import Construct
 
-from edgetrain.deployment.endpoint_settings import DETECTOR_TASKS
+from edgetrain.deployment.endpoint_settings import OWN_ENDPOINT_TASKS
 from stacks.constructs.metrics import PERIOD, MonitoredResources
 
 DEFAULT_TIME_RANGE: Final = Duration.hours(3)
@@ -178,7 +178,7 @@ def _build_devices_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     """Return the graphs of detection scores, roll-outs, and reports of stalled roll-outs."""
     api = watched.api
     # Without any task that has its own endpoint, the built-in detectors are shown.
-    tasks = tuple(watched.endpoints) or DETECTOR_TASKS
+    tasks = tuple(watched.endpoints) or OWN_ENDPOINT_TASKS
     return _build_row(
         _build_graph("Score of an image's best detection, %", [api.get_best_score_metric(task) for task in tasks]),
         _build_graph("Roll-outs to devices", list(api.get_rollout_metrics().values())),

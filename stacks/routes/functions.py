@@ -99,9 +99,7 @@ class RouteFunctions:
         if needs.wakes_sites:
             grant_wake_sites(made, made.role)
         if needs.works_in_background:
-            # This is a separate policy, because the function refers to its role.
-            itself = iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[made.function.function_arn])
-            iam.Policy(made, "InvokesItself", statements=[itself], roles=[made.role])
+            made.allow_self_invocation(made, "InvokesItself")
             # The first attempt deletes the file, so a second one would have nothing to read.
             made.function.configure_async_invoke(
                 retry_attempts=0, max_event_age=Duration.seconds(limits.PREDICTION_FILE_EVENT_SECONDS)

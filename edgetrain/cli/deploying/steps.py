@@ -186,7 +186,7 @@ class Steps:
     def conclude(self, *, wants_coco: bool) -> None:
         """Print the page's address and the command for a round. Raise `DeploymentFailed` if a wanted part is missing.
 
-        That can only be the detector coco, because `edgetrain setup` goes on without it and fails for any other.
+        Only the detector coco can be missing here. If any other part fails, `edgetrain setup` has failed already.
         """
         federation = connect(self.connection)
         console.result(f"\n{'Web app:':<15}{federation.outputs.require('web_url')}/")

@@ -83,7 +83,7 @@ class TableOptions:
 
     @property
     def names_clients(self) -> bool:
-        """Whether each table is a client, because neither `--client-column` nor `--clients` is given."""
+        """Whether each table is a client. That is so unless `--client-column` or `--clients` is given."""
         return self.client_column is None and self.clients is None
 
 

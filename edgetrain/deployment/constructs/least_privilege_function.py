@@ -198,6 +198,11 @@ class LeastPrivilegeFunction(Construct):
         # This is cdk-nag's rule that the runtime should be the newest.
         acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
 
+    def allow_self_invocation(self, scope: Construct, construct_id: str) -> iam.Policy:
+        """Let the function invoke itself. That needs a separate policy, because the function refers to its role."""
+        statement = iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[self.function.function_arn])
+        return iam.Policy(scope, construct_id, statements=[statement], roles=[self.role])
+
     def _create_role(
         self,
         log_group: logs.LogGroup,

@@ -69,9 +69,7 @@ class Migration(Construct):
             grants=grants,
         )
         self._arn = made.function.function_arn
-        # It calls itself to continue. This is a separate policy, because the function refers to its role.
-        calls_itself = iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[self._arn])
-        self.policy = iam.Policy(self, "Continues", statements=[calls_itself], roles=[made.role])
+        self.policy = made.allow_self_invocation(self, "Continues")
         # On AWS, a request or a tick that has begun with the replaced code may go on for this long.
         self._settle_seconds = limits.TICK_SECONDS if target.name == "aws" else 0
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 from botocore.exceptions import ClientError
 
 from edgetrain.common.application.places import application_dir
-from edgetrain.deployment.endpoint_settings import DETECTOR_TASKS, list_served_tasks
+from edgetrain.deployment.endpoint_settings import OWN_ENDPOINT_TASKS, list_served_tasks
 from edgetrain.deployment.naming import SETTING_OUTPUT, prefix_of
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.connection import Connection
@@ -111,7 +111,7 @@ def _find_endpoints(templates: Mapping[str, Mapping[str, Any]], recorded: Mappin
     tasks = set(parse_endpoints(outputs))
     if not tasks or tasks == set(list_served_tasks(recorded.get("serve"), recorded.get("endpoints"))):
         return {}
-    if tasks == set(DETECTOR_TASKS) and "serve" not in recorded:
+    if tasks == set(OWN_ENDPOINT_TASKS) and "serve" not in recorded:
         return {"endpoints": "yes"}
     return {"serve": ",".join(sorted(tasks))}
 

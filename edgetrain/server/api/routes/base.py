@@ -83,7 +83,7 @@ def receives_updates(*also: str) -> Objects:
 
 @dataclass(frozen=True, kw_only=True)
 class Needs:
-    """What a route needs of the Lambda function that serves it, and its rate limit."""
+    """A route's Lambda function, its requirements there, and its rate limit."""
 
     #: The function gets what all its routes need together.
     function: FunctionName
