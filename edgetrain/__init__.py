@@ -14,7 +14,7 @@ from edgetrain.common.usage_reports import disable_usage_reports
 if TYPE_CHECKING:
     from edgetrain import contracts, datasets, errors, inputs, tables
     from edgetrain.contracts import ClientSettings, TensorSpec
-    from edgetrain.contracts.learners import Linear, Trees
+    from edgetrain.contracts.learners import Linear, Regression, Trees
     from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.sources import ClientPart, ClientSource
     from edgetrain.models.runtime.trainers.flower import from_flower
@@ -59,6 +59,7 @@ __all__ = [
     "LocalDetector",
     "PhotographDetection",
     "Predictions",
+    "Regression",
     "Result",
     "Run",
     "RunOptions",
@@ -132,6 +133,7 @@ _MODULES: Final = {
     "ClientSettings": "contracts",
     "TensorSpec": "contracts",
     "Linear": "contracts.learners",
+    "Regression": "contracts.learners",
     "Trees": "contracts.learners",
     "ClientSource": "datasets.sources",
     "ClientPart": "datasets.sources",

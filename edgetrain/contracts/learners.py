@@ -1,8 +1,8 @@
 """The settings of learners, and their entry in `task.json`.
 
-A *learner* computes a model from sums over the examples, without gradient steps: boosted trees (`Trees`), or a last
-layer that is solved (`Linear`). A client's update is then one vector of integers, and a round adds these vectors. A
-task's file sets the `LearnerSettings`, from which a build derives the `LearnerSpec`
+A *learner* computes a model from sums over the examples, without gradient steps: boosted trees (`Trees`), a
+`Regression`, or a last layer that is solved (`Linear`). A client's update is then one vector of integers, and a round
+adds these vectors. A task's file sets the `LearnerSettings`, from which a build derives the `LearnerSpec`
 (docs/adr/0074-learning-from-sums.md).
 """
 
@@ -64,6 +64,25 @@ class Trees(LearnerSettings):
     )
 
 
+class Regression(LearnerSettings):
+    """A regression with standard errors for a table. The task needs no `model`.
+
+    The labels decide its family: logistic for classes, least squares for numbers, and Cox's for times to an event.
+    """
+
+    name: ClassVar[str] = "regression"
+
+    counts: bool = Field(default=False, description="Whether the numbers are counts, which get Poisson's regression.")
+    gaps: Literal["drop", "mark"] = Field(
+        default="drop",
+        description="With drop, rows with a gap are left out of the fit. With mark, a column's gaps get a coefficient.",
+    )
+    robust: bool = Field(
+        default=False,
+        description="Whether standard errors are sandwich estimates, as they always are with sources or weights.",
+    )
+
+
 class Linear(LearnerSettings):
     """Solve the last layer of the task's `model` in one round. All other layers have to be frozen."""
 
@@ -91,10 +110,12 @@ class RescaledLinear(Linear):
     is_relative: bool = Field(default=False, exclude_if=lambda is_relative: not is_relative)
 
 
+#: The settings of the learners whose model is their own, and no network.
+Standalone = Trees | Regression
 #: The value of `--model` that gives a table a network in place of trees.
 NETWORK: Final = "network"
 #: The learners that clients of this version know.
-LEARNER_NAMES: Final = (Trees.name, Linear.name)
+LEARNER_NAMES: Final = (Trees.name, Linear.name, Regression.name)
 
 
 _Settings = dict[str, bool | int | float | str | None]
@@ -124,6 +145,11 @@ class LearnerSpec(Contract):
         return write_learner_settings(self.name, settings)
 
     @property
+    def is_regression(self) -> bool:
+        """Return whether it is a `Regression`, whose run ends when it has converged, and publishes its last round."""
+        return self.name == Regression.name
+
+    @property
     def max_examples(self) -> int:
         """Return the most examples of a round whose total is sure to fit into int64."""
         return (2**63 - 1) // self.max_term
@@ -148,7 +174,7 @@ def describe_way_to_network(task: str) -> str:
 def describe_missing_network(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
     return (
-        f"task {task} has trees, which have no form for Keras, PyTorch or int8: "
+        f"task {task} has trees or a regression, which have no form for Keras, PyTorch or int8: "
         "use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite; "
         f"{describe_way_to_network(task)}"
     )

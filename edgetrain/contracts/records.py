@@ -206,6 +206,16 @@ class RunRecord(Contract):
         return bool(self.input.devices or self.input.sites)
 
     @property
+    def is_regression(self) -> bool:
+        """Return whether the run has the learner `Regression`."""
+        return self.learner is not None and self.learner.is_regression
+
+    @property
+    def may_end_early(self) -> bool:
+        """Return whether its input, or the convergence of a regression, can end the run before its last round."""
+        return self.input.may_end_early or self.is_regression
+
+    @property
     def is_reported(self) -> bool:
         """Return whether sites or devices are asked for the metrics of the run's models."""
         return self.input.sites_report or self.devices_report
@@ -214,7 +224,8 @@ class RunRecord(Contract):
     def allows_going_back(self) -> bool:
         """Return whether a run of this kind can publish an earlier round, whatever its `keep` says."""
         # No epsilon covers the choice, and with a personalising strategy, clients keep only the last round's models.
-        return not self.is_protected and not self.client.is_personal
+        # A regression's earlier rounds have not converged.
+        return not self.is_protected and not self.client.is_personal and not self.is_regression
 
     @property
     def could_go_back(self) -> bool:

@@ -166,6 +166,9 @@ class EvaluatedRound(Contract):
     doubt_score: float | None = optional()
     best: BestRound | None = optional("With `keep` `best`: the best round until this one.")
     decline: Decline | None = optional("If the run ends here, and goes back to an earlier round.")
+    has_converged: bool = Field(
+        default=False, exclude_if=lambda has: not has, description="Whether a regression needs no further round."
+    )
     importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)

@@ -35,8 +35,8 @@ from edgetrain.contracts.training_settings import ClientSettings, RunDefaults, T
 from edgetrain.migrations.records.task_spec import read_input_kind, read_task_spec, write_task_spec
 
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
-#: or objects in an image.
-Kind = Literal["classification", "multilabel", "regression", "detection"]
+#: objects in an image, or the time to an event.
+Kind = Literal["classification", "multilabel", "regression", "detection", "survival"]
 #: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, one of a detector's
 #: (`edgetrain.models.detection.centres.LOSSES`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
@@ -86,7 +86,7 @@ class TensorSpec(Contract):
 
     name: str
     shape: tuple[int, ...]
-    dtype: Literal["float32", "int32", "int64", "uint8", "int8"] = "float32"
+    dtype: Literal["float32", "float64", "int32", "int64", "uint8", "int8"] = "float32"
 
     @property
     def size(self) -> int:
@@ -135,6 +135,7 @@ class InputSpec(Contract):
     label_column: str | None = Field(
         default=None, description="The column with the labels, if it is not the usual one."
     )
+    event_column: str | None = optional("For survival: the column that says whether a row's time ended with the event.")
     names: tuple[str, ...] = Field(
         default=(), description="The names of the model's inputs, which order a table's columns if `columns` is null."
     )
@@ -333,6 +334,11 @@ class TaskSpec(Contract):
         Such a model grows during a run, so `weights` has only the shapes with which its tensors start.
         """
         return self.learner is not None and self.learner.is_standalone
+
+    @property
+    def is_regression(self) -> bool:
+        """Return whether the model is that of the learner `Regression`. Its `kind` may be another one."""
+        return self.learner is not None and self.learner.is_regression
 
     @property
     def has_model_file(self) -> bool:

@@ -150,7 +150,7 @@ class _FirstFields:
         ),
     ] = None
     learn: Annotated[
-        Learned | Literal["classes", "numbers", "tags"] | None,
+        Learned | Literal["classes", "numbers", "counts", "tags"] | None,
         Option(
             TABLES,
             "For a new task: content of the label column "

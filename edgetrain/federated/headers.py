@@ -41,7 +41,9 @@ DTYPE_BYTES: Final = {
     "U32": 4, "I32": 4, "F32": 4, "U64": 8, "I64": 8, "F64": 8, "C64": 8,
     "F8_E4M3": 1, "F8_E5M2": 1, "F8_E8M0": 1,
 }  # fmt: skip
-SAFETENSORS_NAME: Final = {"uint8": "U8", "int8": "I8", "float32": "F32", "int32": "I32", "int64": "I64"}
+SAFETENSORS_NAME: Final = {
+    "uint8": "U8", "int8": "I8", "float32": "F32", "float64": "F64", "int32": "I32", "int64": "I64",
+}  # fmt: skip
 
 
 class ByteSource(Protocol):

@@ -19,7 +19,7 @@ from pydantic import ValidationError
 from edgetrain.common.text.source_lines import line_of
 from edgetrain.common.text.validation_errors import sentence_of, short
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
-from edgetrain.contracts.learners import Linear, Trees
+from edgetrain.contracts.learners import Linear, Regression, Trees
 from edgetrain.contracts.trainers import without_arrays, without_keras
 from edgetrain.errors import EdgetrainError, TaskInvalid, UsageError
 from edgetrain.tasks.base import Examples, Task
@@ -28,7 +28,7 @@ from edgetrain.tasks.files.model_file import ShortTask, of_class
 
 #: Classes that a task uses in its attributes, by their names in Pydantic's errors.
 SETTINGS: Final[Mapping[str, type[Contract]]] = {
-    kind.__name__: kind for kind in (ClientSettings, Linear, Trees, TensorSpec)
+    kind.__name__: kind for kind in (ClientSettings, Linear, Regression, Trees, TensorSpec)
 }
 #: The beginning of the module name of every task that is built into Edgetrain.
 OURS: Final = "edgetrain."

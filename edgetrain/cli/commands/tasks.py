@@ -296,8 +296,10 @@ def _check_new_options(
             )
         return
     # Without a sample or `--input`, the options decide which kind of input a CSV file would be, such as tables or logs.
-    if choose_kind("csv", options.given()).name == "tables" and model not in (None, "trees", "network"):
-        raise UsageError("--model chooses a network for images: expected --images, too; or trees or network for tables")
+    if choose_kind("csv", options.given()).name == "tables" and model not in (None, "trees", "regression", "network"):
+        raise UsageError(
+            "--model chooses a network for images: expected --images, too; or trees, regression or network for tables"
+        )
     if full and (options.given() or model is not None):
         raise UsageError("--full is given with options for tables: expected one of them")
 

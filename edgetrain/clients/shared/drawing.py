@@ -12,6 +12,7 @@ is an `OwnData` that wraps the result.
 import hmac
 import secrets
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -99,6 +100,8 @@ def draw_training_sample(
     """Return what a round trains on. `own_draws` is called only if the order is secret."""
     if terms.settings.example_privacy is not None:
         return _draw_for_dp_sgd(terms, examples, rules.declared_examples)
+    if spec.is_regression:  # its standard errors allow for sources
+        examples = replace(examples, y=examples.y_with_sources)
     count = len(examples.x)
     # The owner accepts the run's seed, which gives a simulation's batches, but lets the operator single out rows.
     if rules.order == "seed":

@@ -1,4 +1,4 @@
-"""Choose between boosted trees and a network for a new task from tables (ADR 76).
+"""Choose between boosted trees, a regression and a network for a new task from tables (ADR 76).
 
 Every way to generate such a task calls `choose_model`: from all rows, from a sample, from public values, and from the
 description of the sites' tables.
@@ -6,7 +6,7 @@ description of the sites' tables.
 
 from typing import Final, NamedTuple
 
-from edgetrain.contracts.learners import NETWORK, Trees
+from edgetrain.contracts.learners import NETWORK, Regression, Trees
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
 from edgetrain.tasks.files.model_file import MODEL
@@ -26,6 +26,11 @@ class ModelChoice(NamedTuple):
         """Whether the model is boosted trees."""
         return self.name == Trees.name
 
+    @property
+    def is_regression(self) -> bool:
+        """Whether the model is a regression with standard errors."""
+        return self.name == Regression.name
+
 
 def choose_model(
     named: str | None, *, is_public: bool = False, has_text: bool = False, network_reason: str | None = None
@@ -39,15 +44,19 @@ def choose_model(
         network_reason: Why the caller's job needs a network, if it does, as a clause that follows "because".
 
     Raises:
-        UsageError: `named` is neither of the two.
+        UsageError: `named` is none of the three.
     """
     if named == Trees.name:
         return ModelChoice(Trees.name, "The model is boosted trees, as --model says.")
+    if named == Regression.name:
+        return ModelChoice(Regression.name, "The model is a regression, as --model says.")
     # A generated network's program has the name `MODEL`, by which a report's command repeats its import.
     if named in (NETWORK, MODEL):
         return ModelChoice(NETWORK, "The model is a network, as --model says.")
     if named is not None:
-        raise UsageError(f"--model is {named!r}: expected {Trees.name} or {NETWORK} for a task from tables")
+        raise UsageError(
+            f"--model is {named!r}: expected {Trees.name}, {Regression.name} or {NETWORK} for a task from tables"
+        )
     if network_reason is not None:
         return ModelChoice(NETWORK, f"The model is a network, because {network_reason}.")
     if has_text:

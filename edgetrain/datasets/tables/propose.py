@@ -24,7 +24,8 @@ from typing import Final
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.text.brevity import condense
 from edgetrain.contracts import TaskOrigin
-from edgetrain.datasets.from_options import choose_hold_out, open_named_tables, parse_learned
+from edgetrain.contracts.learners import NETWORK
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.proposals import explain_settings, task_source
@@ -33,6 +34,7 @@ from edgetrain.datasets.tables.counterparts import propose_from_counterpart
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.model_choice import MAX_TREE_CLASSES, ModelChoice, check_trees, choose_model
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
+from edgetrain.datasets.tables.regressions import COUNTS, check_learn, survey_for_model
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, explain_unseen_labels, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
@@ -46,11 +48,12 @@ LOOKS_LIKE_LOG: Final = (
 
 
 def propose_task(request: TaskRequest) -> Proposal:
-    """Return the proposal of a network or of boosted trees for tables."""
+    """Return the proposal of a network, of boosted trees or of a regression for tables."""
     options = request.options
     if request.folder is None:  # the options describe the task
         return propose_from_bounds(options, request.model)
     tables = request.folder.tables
+    check_learn(options.learn)
     public = parse_public_values(options)
     choice = choose_model(
         request.model,
@@ -63,16 +66,19 @@ def propose_task(request: TaskRequest) -> Proposal:
     if request.sample is not None:
         return _propose_from_sample(request, tables, choice)
     # A network from public values must not take its size from the rows, as a counterpart's does.
-    if (has_trees or public is None) and (derived := propose_from_counterpart(request, tables, choice)) is not None:
+    # A regression has its own rules for gaps and labels.
+    has_counterpart = not choice.is_regression and (has_trees or public is None)
+    if has_counterpart and (derived := propose_from_counterpart(request, tables, choice)) is not None:
         return derived
     _check_options(options, public)
     if public is None:
-        survey = survey_tables(tables, parse_learned(options.learn), has_trees=has_trees)
+        survey = survey_for_model(choice, options.learn, partial(survey_tables, tables, has_trees=has_trees))
         if (instead := _propose_network_instead(request, survey, choice)) is not None:
             return instead
         refine = None
     else:
-        survey = describe_tables(tables, public, has_tags=options.learn == "tags")
+        described = describe_tables(tables, public, has_tags=options.learn == "tags")
+        survey = _adapt_public_survey(described, options, choice)
         check_trees(survey, choice)
         refine = partial(_add_statistics, request, survey, public, choice)
     # This frees the memory of the table that was read last.
@@ -88,7 +94,9 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     """Return a task for tables like the sample, which is a small file with the same columns as the owners' data."""
     options = request.options
     has_trees = choice.has_trees
-    survey = survey_sample(tables, options, request.origin, parse_learned(options.learn), has_trees=has_trees)
+    survey_as = partial(survey_sample, tables, options, request.origin, has_trees=has_trees)
+    survey = survey_for_model(choice, options.learn, survey_as)
+    is_network = choice.name == NETWORK
     if (instead := _propose_network_instead(request, survey, choice)) is not None:
         return instead
     # The second sentence, on the label's content, is replaced by one for samples.
@@ -96,10 +104,10 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     if survey.tags or survey.label_columns:
         contents = [content, *explain_unseen_labels(survey, request.classes)]
     else:
-        contents = [explain_label(survey, request.classes, is_scaled=not has_trees)]
+        contents = [explain_label(survey, request.classes, is_scaled=is_network)]
     reasons = [label, *contents, *explain_columns(survey, survey.columns.columns), *condense(others), choice.reason]
     reasons += survey.far_values
-    if not has_trees and survey.columns.locate_numbers():
+    if is_network and survey.columns.locate_numbers():
         reasons.append(
             "A network needs the rough scale: if a column's range is several times the sample's, give it --bounds."
         )
@@ -141,9 +149,17 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
     survey = derive_survey(public, labels, missing=missing, has_tags=options.learn == "tags")
     choice = choose_model(model, is_public=True)
+    survey = _adapt_public_survey(survey, options, choice)
     check_trees(survey, choice)
     origin = TaskOrigin(kind="public", given=public.checksum)
     return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [choice.reason])
+
+
+def _adapt_public_survey(survey: TableSurvey, options: DataOptions, choice: ModelChoice) -> TableSurvey:
+    """Return a survey from public values for the chosen model. These say whether the labels are classes or numbers."""
+    if options.learn == COUNTS and survey.classes:
+        raise UsageError(f"--learn {COUNTS} cannot be combined with --classes: expected --bounds for the label")
+    return survey_for_model(choice, options.learn or ("classes" if survey.classes else "numbers"), lambda _: survey)
 
 
 def _check_options(options: DataOptions, public: PublicValues | None) -> None:
@@ -153,8 +169,8 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
             "--classes is for a task with public values: expected --bounds or --categories for its columns, too"
         )
     for name in ("learn", "keep_column", "date_order") if public is not None else ():
-        # Public values cannot say that the `--classes` are tags.
-        if getattr(options, name) is not None and (name, options.learn) != ("learn", "tags"):
+        # Public values cannot say that the `--classes` are tags, or that numbers are counts.
+        if getattr(options, name) is not None and not (name == "learn" and options.learn in ("tags", COUNTS)):
             raise UsageError(
                 f"{flag(name)} cannot be combined with --bounds and --categories, which say what each column is"
             )

@@ -33,6 +33,7 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.holdout.neighbours import is_log
 from edgetrain.datasets.tables.far_values import ColumnEnds
@@ -123,6 +124,12 @@ class TableSurvey:
     tags: tuple[str, ...] = ()
     #: All label columns, if there are several.
     label_columns: tuple[LabelColumn, ...] = ()
+    #: Whether the label's numbers are known to be whole.
+    has_whole_labels: bool = False
+    #: The columns in which most cells are gaps, unless the user has asked for them.
+    mostly_empty: tuple[str, ...] = ()
+    #: The settings of the task's regression, if that is its model.
+    regression: Regression | None = None
 
     @property
     def label_names(self) -> tuple[str, ...]:
@@ -357,6 +364,10 @@ def survey_tables(
         source_column=source_column,
         tags=_list_tags(tables, reading, labels.name, min_classes) if has_tags else (),
         label_columns=tuple(found) if len(found) > 1 else (),
+        has_whole_labels=not labels.word and all(float(text).is_integer() for text in labels.words),
+        mostly_empty=tuple(
+            one.name for one in surveys if one.gaps > one.values and not (one.is_kept or one.name in described)
+        ),
     )
 
 

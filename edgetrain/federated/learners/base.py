@@ -1,8 +1,8 @@
 """The interface of a learner: clients turn examples into sums, and the server turns their total into the next model.
 
-A *learner* replaces gradient descent for models that need only sums over the examples: boosted trees and a solved
-linear layer (docs/adr/0074). Each example's *terms* are integers, so the total is the same however the examples are
-divided among clients, and it can be masked like any update.
+A *learner* replaces gradient descent for models that need only sums over the examples: boosted trees, regressions
+and a solved linear layer (docs/adr/0074). Each example's *terms* are integers, so the total is the same however the
+examples are divided among clients, and it can be masked like any update.
 
 *Both sides* are the clients, which call `compute_sums`, and the server, which calls `compute_next_model`. An example's
 terms are what it adds to each of the sums, and the *total* is the sum over all clients of a round.
@@ -49,6 +49,8 @@ class Batch:
     #: [examples]: the product of `sample_weight` and a fixed `class_weight`, or None if all examples count alike. A
     #: `class_weight` of `balanced` is not included, because it depends on the totals, so the learner applies it itself.
     weights: Float32 | None = None
+    #: [examples]: the key of each example's source, if it has one and the learner `takes_whole_clients`.
+    sources: Array | None = field(default=None, kw_only=True)
     #: What the learner has left here for these examples in any earlier round or run, or nothing.
     #: No result may depend on it.
     cache: dict[str, Array] = field(default_factory=dict)
@@ -77,6 +79,9 @@ class Learner(ABC):
     #: True promises that all rounds have the same examples, so that trees need not count their values again in later
     #: rounds. Both sides must agree on it.
     has_same_examples: bool = False
+    #: True if an example's terms depend on the other examples of its client. A batch is then always one whole client,
+    #: and only its sums are rounded, so another division of the examples may change the total's last digits.
+    takes_whole_clients: bool = False
 
     @abstractmethod
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
@@ -88,7 +93,7 @@ class Learner(ABC):
 
     @abstractmethod
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:
-        """Return the sum of the examples' terms, which are integers that depend on no other example.
+        """Return the sum of the examples' terms, which are integers.
 
         Raises:
             DataInvalid: the model is not of this learner, or an example's term would exceed `max_term`.
@@ -105,6 +110,9 @@ class Learner(ABC):
     def has_finished(self, model: Model, step: Step) -> bool:  # noqa: ARG002 (for subclasses)
         """Return whether further rounds on the same examples would hardly change the `model` that `step` has made."""
         return False
+
+    def check_result(self, model: Model, step: Step) -> None:  # noqa: B027 (most learners have no such check)
+        """Raise `DataInvalid` if the `model` that `step` has made shows that the run cannot give a result."""
 
     # The histograms are those of a table's columns of numbers. A small group has fewer than `min_group` examples.
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:  # noqa: ARG002 (for subclasses)

@@ -48,4 +48,6 @@ def make_learned_model(
     model = weights.read_tensors(base)
     if record_counts is not None and (counts := learner.count_columns(model, total, step)) is not None:
         record_counts(counts)
-    return weights.encode(learner.compute_next_model(model, total, step))
+    next_model = learner.compute_next_model(model, total, step)
+    learner.check_result(next_model, step)
+    return weights.encode(next_model)

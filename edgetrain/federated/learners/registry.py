@@ -9,14 +9,19 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.contracts.learners import LearnerSettings, LearnerSpec, Linear, Trees
+from edgetrain.contracts.learners import LearnerSettings, LearnerSpec, Linear, Regression, Trees
 from edgetrain.errors import ProgramInvalid, TaskInvalid
 from edgetrain.federated.learners.base import Learner, StandaloneLearner
 from edgetrain.federated.learners.linear.learner import LinearLearner
+from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.learner import TreesLearner
 
 #: By the `name` of their settings.
-LEARNERS: Final[dict[str, type[Learner]]] = {Trees.name: TreesLearner, Linear.name: LinearLearner}
+LEARNERS: Final[dict[str, type[Learner]]] = {
+    Trees.name: TreesLearner,
+    Linear.name: LinearLearner,
+    Regression.name: RegressionLearner,
+}
 
 
 def add_learner(spec: TaskSpec, settings: LearnerSettings) -> TaskSpec:

@@ -19,11 +19,14 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import SOURCES, TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
 from edgetrain.federated.learners.registry import create_learner
+from edgetrain.federated.learners.regression.fit import Status
+from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.learner import MIN_CACHED_EXAMPLES, TreesLearner
+from edgetrain.federated.learners.trees.serving import ForestLearner
 from edgetrain.models.runtime.features import Seen
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.native.trees import NativeKernels
@@ -36,7 +39,7 @@ MAX_CACHED_SETS: Final = 2
 def load_learner(spec: TaskSpec) -> Learner:
     """Return a task's learner, for work on examples. For the errors see `create_learner`."""
     learner = create_learner(spec)
-    if isinstance(learner, TreesLearner):
+    if isinstance(learner, ForestLearner):
         # The trees' loops over examples then run in the engine in C. The package `federated` cannot import that itself.
         learner.kernels = NativeKernels
     return learner
@@ -53,6 +56,13 @@ def rank_columns(spec: TaskSpec, model: Model, program: object = None) -> dict[s
     if not isinstance(learner, TreesLearner):
         return {}
     return dict(sorted(learner.sum_gains(model).items(), key=lambda entry: -entry[1]))
+
+
+def has_converged(program: object, model: Model) -> bool:
+    """Return whether the model is that of a regression which further rounds would not change."""
+    if not (isinstance(program, StandaloneProgram) and isinstance(program.learner, RegressionLearner)):
+        return False
+    return program.learner.read_fit(model).summary.status != Status.UNFINISHED
 
 
 class StandaloneProgram(TrainingProgram):
@@ -186,6 +196,10 @@ def sum_examples(
     # `spec.features` describes the frozen layers' output, and is None without any. `spec.seen` is that, or else
     # `spec.x`.
     size = max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
+    sources = None
+    if held.learner.takes_whole_clients:
+        size = len(x)
+        sources = y.get(SOURCES)
     total = np.zeros(0, np.int64)
     losses = []
     for first in range(0, len(x), size):
@@ -196,6 +210,7 @@ def sum_examples(
             labels[rows],
             None if weights is None else weights[rows],
             held.take_cache(data_id, first),
+            sources=sources,
         )
         sums, loss = held.learner.compute_sums(model, batch, step)
         held.keep_cache(data_id, first, batch.cache)

@@ -65,11 +65,11 @@ class RowBatches:
         """The function that answers a batch: a second interpreter for a network, and the learner for trees."""
         if not self._spec.is_standalone:
             return partial(FrozenModel(self._folder / keys.MODEL_FILE).run_batch, output=self._output)
-        from edgetrain.federated.learners.trees.learner import TreesLearner
+        from edgetrain.federated.learners.trees.serving import ForestLearner
         from edgetrain.federated.weights import decode
         from edgetrain.models.runtime.learners import load_learner
 
-        if not isinstance(learner := load_learner(self._spec), TreesLearner):
+        if not isinstance(learner := load_learner(self._spec), ForestLearner):
             # This is a `RuntimeError`, so `run` catches it and returns None.
             raise NotImplementedError("only networks and trees take batches")
         return learner.imitate_export(decode((self._folder / keys.WEIGHTS_FILE).read_bytes()))

@@ -64,7 +64,7 @@ class ImportOptions(TypedDict, total=False):
     leaf: Path | str | None
     npz: Path | str | None
     csv: Path | str | Frames | None
-    learn: Literal["classes", "numbers", "tags"] | None
+    learn: Literal["classes", "numbers", "counts", "tags"] | None
     ignore_column: list[str] | str | None
     keep_column: list[str] | str | None
     missing: list[str] | str | None
@@ -104,7 +104,7 @@ class UpdateOptions(TypedDict, total=False):
     leaf: Path | str | None
     npz: Path | str | None
     csv: Path | str | Frames | None
-    learn: Literal["classes", "numbers", "tags"] | None
+    learn: Literal["classes", "numbers", "counts", "tags"] | None
     keep_column: list[str] | str | None
     missing: list[str] | str | None
     header: bool | None
@@ -143,7 +143,7 @@ class SimulateOptions(OtherRunOptions, total=False):
     leaf: Path | str | None
     npz: Path | str | None
     csv: Path | str | Frames | None
-    learn: Literal["classes", "numbers", "tags"] | None
+    learn: Literal["classes", "numbers", "counts", "tags"] | None
     ignore_column: list[str] | str | None
     keep_column: list[str] | str | None
     missing: list[str] | str | None

@@ -149,7 +149,7 @@ class ModelDocument(Document):
     task: str
     version: int | None = None
     round: int | None = Field(default=None, description="The round whose model it is.")
-    stopped_because: str | None = optional("Set if `patience` has ended the run before its last round.")
+    stopped_because: str | None = optional("Set if `patience` or convergence has ended the run before its last round.")
     manifest_key: str | None = Field(default=None, description="Key of the manifest, in ModelsBucket.")
     key: str | None = Field(default=None, description="Key of the weights, in ModelsBucket.")
     sha256: Sha256 | None = Field(default=None, description="SHA-256 of the weights.")

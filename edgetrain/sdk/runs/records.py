@@ -16,6 +16,7 @@ from edgetrain import errors, keys
 from edgetrain.contracts import (
     Cohort,
     DataIndex,
+    EvaluatedRound,
     Manifest,
     PrivacyCondition,
     ReservedRound,
@@ -24,6 +25,7 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -292,7 +294,7 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         task=row.task,
         version=row.model_version,
         round=len(published),
-        stopped_because=None if choice is None else describe_stop(choice),
+        stopped_because=_explain_stop(federation, run, choice, len(rounds)),
         manifest_key=manifest_key,
         key=weights.key,
         sha256=weights.sha256,
@@ -301,3 +303,11 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         promotion=row.promotion,
         verdict=verdict,
     )
+
+
+def _explain_stop(federation: Federation, run: RunRecord, choice: RoundChoice | None, rounds: int) -> str | None:
+    """Return why the run has ended after so many `rounds`, if its patience or convergence has decided that."""
+    if run.is_regression:
+        last = read_record(federation.runs, keys.evaluated_round(run.run_id, rounds), EvaluatedRound)
+        return "further rounds would change no estimate" if last.has_converged else None
+    return None if choice is None else describe_stop(choice)

@@ -121,7 +121,7 @@ class JoinedSums:
         for member in members:
             examples = read_client_examples(self._stores, self._program, member)
             # The outputs of frozen layers are cached for each client's examples, which therefore stay as they are.
-            if spec.features is not None:
+            if spec.features is not None or self._held.learner.takes_whole_clients:
                 yield examples
             elif member.num_examples > size // 2:
                 step = size if spec.is_standalone else member.num_examples

@@ -62,7 +62,7 @@ def open_or_generate_task(
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
         DataFileInvalid: the data cannot be read.
     """
-    from edgetrain.contracts.learners import NETWORK, Trees
+    from edgetrain.contracts.learners import NETWORK, Regression, Trees
     from edgetrain.datasets.from_options import find_public_files, open_named_data
     from edgetrain.datasets.public.task_files import public_task_source
     from edgetrain.datasets.public_values import parse_classes
@@ -77,7 +77,7 @@ def open_or_generate_task(
     source = "csv" if frames else options.source()
     kind = _choose_proposer(source, options)
     dataset = find_public_files(options)
-    if model in (Trees.name, NETWORK) and source != "csv" and choose_new_task_file(name) is not None:
+    if model in (Trees.name, Regression.name, NETWORK) and source != "csv" and choose_new_task_file(name) is not None:
         other = "" if source is None else f" in place of {flag(source)}"
         raise UsageError(f"--model {model} generates a task from tables: expected --csv{other}, or no --model")
     # None if the task exists, or if these data cannot generate one. It is then looked up by its name.

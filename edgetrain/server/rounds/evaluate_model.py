@@ -61,7 +61,7 @@ from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.thresholds import Thresholds
 from edgetrain.models.evaluation.declines import DetailedResults
 from edgetrain.models.runtime.client_side import own_weights
-from edgetrain.models.runtime.learners import rank_columns
+from edgetrain.models.runtime.learners import has_converged, rank_columns
 from edgetrain.models.runtime.metrics.assessing import assess_metrics
 from edgetrain.models.runtime.metrics.evaluation import infer_answers, personal_spread_of, spread_of, thresholds_for
 from edgetrain.models.runtime.metrics.tallies import (
@@ -451,6 +451,7 @@ def _evaluate_round(
         if run.input.budget_dollars is None
         else compute_running_cost(stores, run, closed, evaluated_at, pauses),
         statistics=statistics,
+        has_converged=has_converged(program, model),
         importance=dict([*rank_columns(program.spec, model, program).items()][: limits.MAX_RANKED_COLUMNS]) or None,
         min_score=min_score,
         doubt_score=doubt_score,
@@ -550,7 +551,7 @@ def _evaluate_on_clients(
 
 def _may_be_last_round(run: RunRecord, number: int) -> bool:
     """Return whether this round's model may be the one that is published."""
-    return number >= run.input.rounds or run.input.may_end_early
+    return number >= run.input.rounds or run.may_end_early
 
 
 def _choose_detector_thresholds(

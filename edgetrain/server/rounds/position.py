@@ -19,7 +19,8 @@ def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: 
     """Return the run's next round, and whether that round is to be run (`more_rounds`).
 
     A run ends when it has done its rounds, when a metric reaches its `target`, when neither its score nor its loss
-    has improved for `patience` rounds, or when another round would exceed its budget in dollars.
+    has improved for `patience` rounds, when another round would exceed its budget in dollars, or when its regression
+    has converged.
 
     Only the rounds that `row` counts are done. If a further one has finished but is not counted yet, it is run again,
     and its steps reuse their stored records.
@@ -43,7 +44,7 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
             run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=evaluation
         )
     more_rounds = rounds_done < row.rounds
-    if more_rounds and rounds_done and record.input.may_end_early:
+    if more_rounds and rounds_done and record.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
         more_rounds = not ends_early(stores, record, last)
     return RunPosition(
@@ -57,7 +58,7 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
 
 
 def ends_early(stores: RoundStores, record: RunRecord, last: EvaluatedRound) -> bool:
-    """Return whether its target, its patience or its budget ends a run after the round `last`."""
+    """Return whether its target, its patience, its budget or convergence ends a run after the round `last`."""
     has_reached_target = record.input.target is not None and record.input.target.reached_by(
         # Without metrics on an imported test set, those of sites or devices count. They measure a model one round
         # later, so their newest metrics are the previous round's.
@@ -65,7 +66,7 @@ def ends_early(stores: RoundStores, record: RunRecord, last: EvaluatedRound) -> 
     )
     has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
     is_affordable = last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars)
-    return has_reached_target or has_stalled or not is_affordable
+    return last.has_converged or has_reached_target or has_stalled or not is_affordable
 
 
 def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:

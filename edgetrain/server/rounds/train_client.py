@@ -320,7 +320,7 @@ def read_client_examples(
 ) -> ClientExamples:
     """Read a client's examples, and return the inputs, and the targets by name with any sample weights.
 
-    `with_sources` adds the keys of their sources, if they have any.
+    `with_sources` adds the keys of their sources, if they have any. A regression always gets them, for its errors.
 
     Raises:
         DataInvalid: the file is missing, or its checksum or its number of examples differs from the data index.
@@ -337,7 +337,7 @@ def read_client_examples(
     targets = [tensors.get(name) for name in names]
     if x is None or any(part is None or len(part) != member.num_examples for part in (x, *targets)):
         raise DataInvalid(f"{member.key}: expected {member.num_examples} examples in tensors x, {', '.join(names)}")
-    extras = (SAMPLE_WEIGHT, SOURCES) if with_sources else (SAMPLE_WEIGHT,)
+    extras = (SAMPLE_WEIGHT, SOURCES) if with_sources or program.spec.is_regression else (SAMPLE_WEIGHT,)
     return x, {name: tensors[name] for name in (*names, *extras) if name in tensors}
 
 

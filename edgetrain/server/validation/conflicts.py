@@ -177,6 +177,19 @@ _NOT_WITH_LEARNERS: Final = (
     (("update_format", "max_abs_delta", "max_update_norm"), "its updates are exact sums, and not weights", _LEAVE_OUT),
     (("initial_seed",), "it draws no initial weights", _LEAVE_OUT),
 )
+_UNTIL_CONVERGED: Final = "its coefficients are right only when it has converged, which ends the run"
+#: Each entry has a feature, its field of the input, and the reason why a regression does not use it.
+_NOT_WITH_REGRESSIONS: Final = (
+    (
+        Feature("`base_version`", lambda run: run.input.base_version and not run.input.is_evaluation),
+        "base_version",
+        "it is fitted to this run's rows alone",
+    ),
+    (Feature("`keep` `best`", lambda run: run.input.keep == "best"), "keep", _UNTIL_CONVERGED),
+    (field_feature("patience"), "patience", _UNTIL_CONVERGED),
+    (field_feature("target"), "target", _UNTIL_CONVERGED),
+    (field_feature("personal"), "personal", "its result is one table of coefficients for all clients"),
+)
 
 
 def _find_changed(field: str, run: Draft) -> str | None:
@@ -229,6 +242,11 @@ CONFLICTS: Final = (
         Feature("`base_version`", lambda run: run.input.base_version and not run.input.is_evaluation),
         _SOLVED_ANEW,
         partial(_refuse_for_learner, "base_version", _SOLVED_ANEW, "leave it out, and let all clients take part"),
+    ),
+    *(
+        Conflict(task_feature("a regression", lambda spec: spec.is_regression), feature, why, refuse)
+        for feature, field, why in _NOT_WITH_REGRESSIONS
+        for refuse in [partial(_refuse_for_learner, field, why, "leave it out")]
     ),
     Conflict(
         field_feature("personal"),

@@ -31,7 +31,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import Contract, TaskSpec
-from edgetrain.contracts.learners import NETWORK, Trees, describe_way_to_network
+from edgetrain.contracts.learners import NETWORK, Regression, Standalone, Trees, describe_way_to_network
 from edgetrain.contracts.trainers import remark_on_statistics
 from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
@@ -49,8 +49,8 @@ from edgetrain.tasks.compiler.built_programs import (
     write_entry,
 )
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
+from edgetrain.tasks.compiler.standalone import build_standalone_program
 from edgetrain.tasks.compiler.trainers import trainer_program
-from edgetrain.tasks.compiler.trees import build_trees_program
 from edgetrain.tasks.files.keras_import import import_keras
 from edgetrain.tasks.files.memory import note_obstacle, recall, recorded, remember
 from edgetrain.tasks.files.model_file import MODEL, ShortTask
@@ -98,8 +98,8 @@ def _build(task: Task, name: str, progress: Progress | None, cache: Path | None)
     """Build the task's model, and return its program: from `cache` if that has one for an equal model, or else new."""
     if isinstance(task, TrainerTask):
         return _build_trainer(task, progress or _say_nothing)
-    if isinstance(task.learner, Trees):
-        return build_trees_program(task, task.learner)
+    if isinstance(task.learner, Standalone):
+        return build_standalone_program(task, task.learner)
     # The task may be a stand-in, which was recalled without executing its file; `real_task` executes that file. The
     # result is remembered for the task as it was requested, because later processes will ask for that.
     requested_task = task.with_model(name)
@@ -378,8 +378,8 @@ def described(task: Task, model: str | None = None, progress: Progress | None = 
     """
     if isinstance(task, TrainerTask):
         return task, trainer_program(task, INITIAL_SEED).spec
-    if isinstance(task.learner, Trees):
-        return task, build_trees_program(task, task.learner).spec
+    if isinstance(task.learner, Standalone):
+        return task, build_standalone_program(task, task.learner).spec
     if is_built_in(task) or find_spec("keras") is None:
         built = built_before(task, model)
         return task, None if built is None else built.spec
@@ -413,18 +413,19 @@ def chosen_model(task: Task, model: str | None) -> str:
     """
     names = list(models_of(task))
     is_short = isinstance(task, ShortTask)
-    if model == NETWORK and Trees.name in names:
-        raise UsageError(f"task {task.name} already has trees: {describe_way_to_network(task.name)}")
+    if model == NETWORK and isinstance(task.learner, Standalone):
+        has = "trees" if isinstance(task.learner, Trees) else "a regression"
+        raise UsageError(f"task {task.name} already has {has}: {describe_way_to_network(task.name)}")
     # A short task has only one model, which these names find even if its file has named it otherwise.
     if model is None or (model in (MODEL, NETWORK) and is_short):
         return names[0]
-    if model == Trees.name and model not in names:
+    if model in (Trees.name, Regression.name) and model not in names:
         again = ""
         if is_short and task.task_origin is not None:
             again = ", or delete its file to generate it again"
         raise UsageError(
-            f"--model trees generates a new task from tables, and task {task.name} already has another model: "
-            f"choose a new name, such as --task {task.name}_trees{again}"
+            f"--model {model} generates a new task from tables, and task {task.name} already has another model: "
+            f"choose a new name, such as --task {task.name}_{model}{again}"
         )
     if model not in names:
         remedy = ""

@@ -1,8 +1,8 @@
 """Load tasks from outside this package: from files by their path, and from entry points of installed packages.
 
 A task's file is executed, and its variables show which of four forms it has: a subclass of `Task`, a trainer
-(`trainer_file`), boosted trees (`trees_file`), or just a Keras `model` (`model_file`). The last three are turned into a
-subclass of `Task` too, so that all forms pass the same checks.
+(`trainer_file`), trees or a regression (`learner_file`), or just a Keras `model` (`model_file`). The last three are
+turned into a subclass of `Task` too, so that all forms pass the same checks.
 
 A *trainer* is a user's own training code in place of a Keras model. A *short* task is that of a file with just a
 `model`. A *learner* is fitted from sums over the examples, and not by gradients. `input_spec` is the part of the
@@ -25,7 +25,7 @@ from typing import Any, Final
 from edgetrain.common.text.python_sources import content_of, digest_of, read_sources
 from edgetrain.common.text.source_lines import line_of
 from edgetrain.contracts import ClientSettings, TaskOrigin, TensorSpec
-from edgetrain.contracts.learners import LearnerSettings, Linear, Trees
+from edgetrain.contracts.learners import LearnerSettings, Standalone
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
 from edgetrain.ids import ID_PATTERN
 from edgetrain.inputs import Images
@@ -36,9 +36,9 @@ from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.beside import make_importable
+from edgetrain.tasks.files.learner_file import LearnerTask, make_learner_task
 from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, short_task, subject_of
 from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
-from edgetrain.tasks.files.trees_file import TreesTask, make_trees_task
 from edgetrain.tasks.kinds import complaint_about
 from edgetrain.tasks.thresholds import thresholds_of
 
@@ -131,7 +131,7 @@ def _find_task(module: ModuleType, path: Path) -> Task:
     if concrete:
         return _check_and_create(concrete[0][1], str(path))
     learner: Any = vars(module).get("learner")
-    if learner is Linear or learner is Trees:
+    if isinstance(learner, type) and issubclass(learner, LearnerSettings):
         raise TaskInvalid(f"{path}: learner is a class: expected `learner = {learner.__name__}()`")
     if has_trainer(module):
         if isinstance(learner, LearnerSettings):
@@ -139,8 +139,8 @@ def _find_task(module: ModuleType, path: Path) -> Task:
                 f"{path}: a trainer trains by its own code, and does not use `learner`: remove one of the two"
             )
         return _check_and_create(trainer_task(module, path), str(path))
-    if isinstance(learner, Trees):
-        return _check_and_create(make_trees_task(module, path), str(path))
+    if isinstance(learner, Standalone):
+        return _check_and_create(make_learner_task(module, path), str(path))
     try:
         short = short_task(module, path)
     except EdgetrainError as error:
@@ -288,9 +288,10 @@ def _check_and_create(task_class: type[Task], where: str) -> Task:
     Raises:
         TaskInvalid: an attribute is missing or invalid, or contradicts another.
     """
-    if isinstance(task_class.learner, Trees) and not issubclass(task_class, TreesTask):
+    if isinstance(task_class.learner, Standalone) and not issubclass(task_class, LearnerTask):
         raise TaskInvalid(
-            f"{where}: trees replace the model: expected a file with only `columns`, `labels` and `learner`"
+            f"{where}: trees and regressions replace the model: "
+            "expected a file with only `columns`, `labels` and `learner`"
         )
     for name, (is_valid, expected) in ATTRIBUTES.items():
         if not hasattr(task_class, name):

@@ -4,7 +4,7 @@ BLAS and LAPACK add in an order that depends on the processor, so `edgetrain ver
 they had solved. `spectral.py` has the faster solver for models that are never published.
 
 The server uses this to fit models to the clients' sums. `fitting.py` solves ridge regressions with `RidgeSystem`, and
-`trees/linear_start.py` uses `invert`.
+the trees' linear start and regressions use `invert`.
 """
 
 from typing import Final
@@ -33,18 +33,26 @@ def invert(matrix: Float64) -> Float64 | None:
     """Invert a symmetric matrix by Gauss-Jordan elimination. Return None if it is not clearly positive definite."""
     swept = matrix.copy()
     least = NOISE * np.abs(matrix).max()
-    # This is the sweep operator. It keeps the matrix symmetric, and ends with the negative inverse.
-    for pivot in range(len(swept)):
-        row = swept[pivot].copy()
+    for pivot, row in enumerate(swept):
         # A pivot that is only rounding noise, or an entry far larger than any of the matrix, shows that the elimination
         # has failed.
         if not row[pivot] > least or np.abs(row).max() > least / NOISE**2:
             return None
-        scaled = row / row[pivot]
-        swept -= scaled[:, None] * row
-        swept[pivot] = swept[:, pivot] = scaled
-        swept[pivot, pivot] = -1 / row[pivot]
+        sweep(swept, pivot)
     return -swept
+
+
+def sweep(matrix: Float64, pivot: int) -> None:
+    """Apply the sweep operator to a symmetric matrix, in place. Sweeping all pivots gives the negative inverse.
+
+    After some sweeps, each other row has the coefficients of its regression on the swept ones, and on the diagonal its
+    remaining sum of squares.
+    """
+    row = matrix[pivot].copy()
+    scaled = row / row[pivot]
+    matrix -= scaled[:, None] * row
+    matrix[pivot] = matrix[:, pivot] = scaled
+    matrix[pivot, pivot] = -1 / row[pivot]
 
 
 class RidgeSystem:

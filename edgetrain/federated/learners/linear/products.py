@@ -89,6 +89,17 @@ def carry(limbs: Int64) -> None:
         limbs[index + 1] += excess
 
 
+def split_sums(values: Float64, count: int) -> Int64:
+    """Return [`count`, sums]: the limbs that `read_sums` converts into these values, which have to fit."""
+    limbs = np.empty((count, len(values)), np.int64)
+    rest = np.ldexp(values, DIGIT_BITS * count)
+    for index in reversed(range(count)):
+        limb = np.rint(np.ldexp(rest, -LIMB_BITS * index))
+        rest -= np.ldexp(limb, LIMB_BITS * index)
+        limbs[index] = limb
+    return limbs
+
+
 def read_sums(total: Int64) -> Float64:
     """Convert limbs [limbs, sums], which may be the total of many clients, into one float for each sum."""
     limbs = total.copy()

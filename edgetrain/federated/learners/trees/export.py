@@ -94,6 +94,8 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
         addends = graph.apply(Operator.CONCATENATION, [addends, weighted], shape, schema.ConcatenationOptionsT())
     total = graph.apply(Operator.SUM, [addends, graph.integers([0])], bias.shape, schema.ReducerOptionsT(keepDims=True))
     answer = graph.add(total, bias)
+    if objective.is_exponential:
+        answer = graph.apply(Operator.EXP, [answer], bias.shape)
     if objective.non_negative:
         answer = graph.apply(Operator.MAXIMUM, [answer, graph.stored(np.zeros(bias.shape, np.float32))], bias.shape)
     return graph.model({"numbers" if objective.has_numbers else "logits": answer})

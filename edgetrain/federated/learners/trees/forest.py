@@ -216,7 +216,7 @@ def read_tensors(
             or (tensor.dtype, tensor.ndim) != (np.dtype(kind), len(axes))
             # The first axis with a letter sets that letter's size in `known`, and all later ones must agree.
             or tuple(map(known.setdefault, axes, tensor.shape, strict=True)) != tensor.shape
-            or (kind == "float32" and np.count_nonzero(np.isfinite(tensor)) < tensor.size)
+            or (tensor.dtype.kind == "f" and np.count_nonzero(np.isfinite(tensor)) < tensor.size)
         ):
             raise _make_tensor_error(name)
         tensors[name] = tensor if tensor.flags.c_contiguous and tensor.flags.aligned else tensor.copy()

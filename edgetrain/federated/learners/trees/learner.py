@@ -28,9 +28,9 @@ threshold. Further terms:
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import Any, Final, cast
+from typing import Any, Final
 
 import numpy as np
 
@@ -41,20 +41,20 @@ from edgetrain.contracts.drift import Counts
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.fleet.histograms import trim_counts
-from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, StandaloneLearner, Step
+from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, Step
 from edgetrain.federated.learners.trees import quantiles
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.evidence import FIRST_EVIDENCE
-from edgetrain.federated.learners.trees.features import encode_features, list_features
+from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest, read_linear_part, read_tensors, require_valid
 from edgetrain.federated.learners.trees.growing import EXPLORING_ROUNDS, Grower, Growth
 from edgetrain.federated.learners.trees.histograms import convert_cells
-from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.federated.learners.trees.linear_part import LINEAR, LinearPart
 from edgetrain.federated.learners.trees.linear_start import LINEAR_ROUNDS, Counted, LinearStart
-from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective, Scales
+from edgetrain.federated.learners.trees.objective import MAX_TERM, Scales
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channels, count_terms
 from edgetrain.federated.learners.trees.planning import Planner, count_leaves
+from edgetrain.federated.learners.trees.serving import ForestLearner
 from edgetrain.federated.learners.trees.walking import Walker
 
 #: Limits on the number of sums, which have 8 bytes each. Unless the task sets `sums`, an update has at most 1 MB. Only
@@ -77,7 +77,7 @@ LAYOUT: Final = {
 }
 
 
-class TreesLearner(StandaloneLearner):
+class TreesLearner(ForestLearner):
     """Boosted trees, of which several grow at once.
 
     A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished
@@ -87,8 +87,6 @@ class TreesLearner(StandaloneLearner):
     # The largest magnitude that one example adds to a sum, and a run's default number of rounds.
     max_term = MAX_TERM
     rounds = 60
-    #: A host that has the engine in C replaces this.
-    kernels: type[Kernels] = Kernels
 
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
         if spec.kind == "detection" or len(spec.x.shape) != 1 or len(spec.y) != 1 or spec.steps:
@@ -97,11 +95,7 @@ class TreesLearner(StandaloneLearner):
                 "each with a class, labels or numbers; train a network instead"
             )
         self.settings = Trees(**settings)
-        self.features = list_features(spec)
-        self.objective = Objective(spec)
-        self._inputs = spec.x.size
-        self._last_read: tuple[Model, dict[object, object]] = {}, {}
-        self._is_category = np.array([one.categories > 0 for one in self.features])
+        super().__init__(spec)
         #: The positions of the features that are numbers, whose values are counted on the grid.
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
         columns = (spec.input_spec.columns or {}).get("columns", ())
@@ -155,27 +149,9 @@ class TreesLearner(StandaloneLearner):
             forest = replace(forest, linear=LinearPart.make_empty(self.objective.outputs))
         return forest.to_tensors()
 
-    def read_forest(self, model: Model) -> Forest:
-        """Return a model's forest, after checking its tensors (`Forest.read`)."""
-        return self._read_once(model, Forest, lambda: Forest.read(model, self.features, self.objective.outputs))
-
     def _read_plan(self, model: Model, forest: Forest, room: int) -> Plan:
         """Return the plan of a model with this `forest`, after checking its tensors (`Plan.read`)."""
         return self._read_once(model, (Plan, room), lambda: Plan.read(model, forest, len(self.features), room))
-
-    def _read_once[Part](self, model: Model, key: object, read: Callable[[], Part]) -> Part:
-        """Return the part of a model that `read` gives and `key` names.
-
-        All clients of a round have the same model, so its parts are cached for as long as the tensors are the same
-        objects.
-        """
-        last, parts = self._last_read
-        if last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
-            parts = {}
-            self._last_read = dict(model), parts
-        if key not in parts:
-            parts[key] = read()
-        return cast("Part", parts[key])
 
     def sum_gains(self, model: Model) -> dict[str, float]:
         """Return each column's share of the gain of all splits; all are 0 without a split."""
@@ -198,29 +174,6 @@ class TreesLearner(StandaloneLearner):
         scores = self._compute_scores(walker, cached, cache).copy()
         self._add_trees(walker, range(cached, trees), scores)
         return self.objective.answer(to_float32(scores))
-
-    def export(self, model: Model) -> bytes:
-        """Return the forest as a `model.tflite`."""
-        from edgetrain.federated.learners.trees.export import export_forest  # here, because CloseRound has no LiteRT
-
-        return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
-
-    def imitate_export(self, model: Model) -> Callable[[Float32], Float32]:
-        """Return a function like `infer` that rounds as `model.tflite` does: in float32, and with the bias last."""
-        forest = self.read_forest(model)
-        kernels = self.kernels(forest, self._is_category)
-
-        def infer(x: Float32) -> Float32:
-            values = encode_features(self.features, x * (np.abs(x) >= quantiles.MIN_NORMAL))  # LiteRT has no subnormals
-            scores = np.zeros((len(x), len(forest.bias)), np.float32)
-            for leaves in kernels.walk(forest.roots, values, np.zeros(scores.shape)):
-                scores += forest.value.take(leaves, 0)
-            if forest.linear is not None:
-                forest.linear.add_scores(values, scores)
-            scores += forest.bias
-            return self.objective.answer(scores)
-
-        return infer
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:
         """Return a batch's sums for this round, and its mean loss. Examples with the weight 0 count nowhere."""

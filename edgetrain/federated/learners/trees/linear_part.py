@@ -96,7 +96,7 @@ class LinearPart:
         """Return the inverse of each range's width."""
         return np.asarray(1 / (self.high - self.low))
 
-    def compute_terms(self, values: Float32) -> Float32:
+    def compute_terms[Values: (Float32, Float64)](self, values: Values) -> Values:
         """Return [terms, examples]. `values` is [examples, features], as `encode_features` returns it."""
         # Each term's row starts as a copy of its feature's values.
         terms = values.T[self.feature]

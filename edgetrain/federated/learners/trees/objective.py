@@ -70,8 +70,10 @@ class Objective:
 
     def __init__(self, spec: TaskSpec) -> None:
         self.has_classes = spec.kind == "classification"
-        self.has_numbers = spec.kind == "regression"
+        self.has_numbers = spec.kind in ("regression", "survival")
         self.non_negative = spec.non_negative
+        #: Whether the answer is e to the power of the score, as in Poisson's regression.
+        self.is_exponential = spec.learner is not None and bool(spec.learner.settings.get("counts"))
         #: The number of classes, or else of an example's labels. `outputs` is the number of its scores.
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2
@@ -143,6 +145,9 @@ class Objective:
 
     def answer(self, scores: Float32) -> Float32:
         """Return the model's output for a forest's scores."""
+        if self.is_exponential:
+            with np.errstate(over="ignore"):  # as in `model.tflite`
+                return np.exp(scores)
         if self.non_negative:
             return np.maximum(scores, 0)
         # Two classes have one score. A column of zeros before it makes the two logits that a network would have.

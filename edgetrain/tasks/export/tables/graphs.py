@@ -119,6 +119,8 @@ def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Ca
     `read` adds the operators that get a feature, which is a number or a category that splits test.
     """
     scores = compute_scores(graph, forest, list_features(spec), read)
+    if Objective(spec).is_exponential:
+        return graph.apply("Exp", scores)
     if spec.non_negative:
         return graph.apply("Relu", scores)
     if not Objective(spec).is_binary:

@@ -1,6 +1,6 @@
-"""Make a `Task` from a user's file that has `learner = Trees(...)` in place of a model.
+"""Make a `Task` from a user's file that has `learner = Trees(...)` or `Regression(...)` in place of a model.
 
-`loading.py` executes a task's file, and calls `make_trees_task` for such a one. Gradient-boosted trees are learned from
+`loading.py` executes a task's file, and calls `make_learner_task` for such a one. These models are learned from
 sums over the clients' examples, so the task needs no Keras. A `ShortTask` is a task that is derived from a file's
 variables and functions, and not written as a class.
 """
@@ -8,10 +8,10 @@ variables and functions, and not written as a class.
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import ModuleType
-from typing import Any, NoReturn
+from typing import Any, ClassVar, NoReturn
 
 from edgetrain.contracts import ClientSettings, TensorSpec
-from edgetrain.contracts.learners import Trees, describe_missing_network
+from edgetrain.contracts.learners import Standalone, Trees, describe_missing_network
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND
@@ -19,24 +19,25 @@ from edgetrain.tasks.files.model_file import MODEL, ShortTask, read_variables
 from edgetrain.tasks.kinds import loss_named
 
 
-class TreesTask(ShortTask):
-    """A task whose model is a forest."""
+class LearnerTask(ShortTask):
+    """A task whose model is its learner's own."""
 
-    # A task must have both attributes, but trees need no settings for gradient steps, and the file has no Keras model
-    # (`original`).
+    learner: ClassVar[Standalone]
+    # A task must have both attributes, but its learner needs no settings for gradient steps, and the file has no Keras
+    # model (`original`).
     client = ClientSettings()
     original = None
 
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return the name of its only model, with a builder that raises `UsageError`."""
-        return {Trees.name: self._refuse_keras}
+        return {self.learner.name: self._refuse_keras}
 
     def _refuse_keras(self) -> NoReturn:
         raise UsageError(describe_missing_network(self.name))
 
 
-def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
-    """Return a new task class for the executed file `module`, whose `learner` is `Trees`.
+def make_learner_task(module: ModuleType, path: Path) -> type[LearnerTask]:
+    """Return a new task class for the executed file `module`, whose `learner` is a `Standalone` one.
 
     Raises:
         TaskInvalid: it lacks inputs or labels, or has settings that only a network would use.
@@ -44,6 +45,7 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     # `attributes` follow from the file's name and functions, and `settings` are the variables that it sets. `unused`
     # collects those that only a network would use.
     attributes, settings = read_variables(module, path)
+    models = "trees" if isinstance(settings["learner"], Trees) else "regressions"
     unused: list[str] = []
     if callable(vars(module).get(MODEL)):
         unused.append(MODEL)
@@ -52,7 +54,7 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     unused += [name for name in settings.get("metrics", ()) if name in attributes]
     if unused:
         names = ", ".join(f"`{name}`" for name in unused)
-        raise TaskInvalid(f"{path}: trees do not use {names}: remove that, or remove `learner` to train a network")
+        raise TaskInvalid(f"{path}: {models} do not use {names}: remove that, or remove `learner` to train a network")
     # `x` describes one example. Unless the file sets it, it follows from a table's encoded columns, or from the
     # declared kind of input.
     if "columns" in settings:
@@ -60,9 +62,11 @@ def make_trees_task(module: ModuleType, path: Path) -> type[TreesTask]:
     if isinstance(declared := settings.get("input_kind"), InputSettings) and declared.shape is not None:
         settings.setdefault("x", TensorSpec(name="x", shape=declared.shape))
     if not {"x", "labels"} <= settings.keys():
-        raise TaskInvalid(f"{path}: trees need `columns` and `labels`: a task that is generated from tables has them")
-    task: type[TreesTask] = type(path.stem, (TreesTask,), attributes | settings)
-    # Trees have a fixed loss for each kind of task, so the file may name only that one.
+        raise TaskInvalid(
+            f"{path}: {models} need `columns` and `labels`: a task that is generated from tables has them"
+        )
+    task: type[LearnerTask] = type(path.stem, (LearnerTask,), attributes | settings)
+    # A learner has a fixed loss for each kind of task, so the file may name only that one.
     if "loss" in settings and task.kind in LOSS_OF_KIND and loss_named(task.loss) != LOSS_OF_KIND[task.kind]:
-        raise TaskInvalid(f"{path}: trees minimise {LOSS_OF_KIND[task.kind]}: remove `loss`, or train a network")
+        raise TaskInvalid(f"{path}: {models} minimise {LOSS_OF_KIND[task.kind]}: remove `loss`, or train a network")
     return task

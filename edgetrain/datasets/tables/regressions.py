@@ -1,0 +1,94 @@
+"""Adapt the survey of a table to `--model regression`, and choose the regression's family (docs/adr/0074).
+
+A *gap* is an empty cell. A regression leaves out each row that has one, as statistical packages do.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final, get_args
+
+from edgetrain.common.text.answers import answers_among
+from edgetrain.contracts.learners import Regression
+from edgetrain.datasets.tables.label_survey import Learned
+from edgetrain.datasets.tables.model_choice import ModelChoice
+from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.columns import Columns, Text
+
+#: The value of `--learn` for Poisson's regression.
+COUNTS: Final = "counts"
+#: Each class gets its own coefficients. So more whole numbers than these are a scale or counts, and not classes.
+MAX_WHOLE_CLASSES: Final = 5
+#: Counts begin at 0, and their mean is below this share of the largest one. Scores and percentages are more even.
+MAX_MEAN_OF_COUNTS: Final = 1 / 3
+MOSTLY_GAPS: Final = "most of its cells are empty, and a regression leaves out each row with a gap"
+
+
+def check_learn(learn: str | None) -> None:
+    """Raise `UsageError` if this is no value of `--learn` for a table."""
+    if learn not in (None, COUNTS, *get_args(Learned)):
+        raise UsageError(f"learn is {learn!r}: expected classes, numbers, {COUNTS} or tags")
+
+
+def survey_for_model(
+    choice: ModelChoice, learn: str | None, survey_as: Callable[[Learned | None], TableSurvey]
+) -> TableSurvey:
+    """Return the survey for the chosen model. `survey_as` makes one whose labels are classes, numbers or tags.
+
+    Raises:
+        UsageError: `learn`, the value of `--learn`, or the table does not suit the model.
+    """
+    if learn == COUNTS and not choice.is_regression:
+        raise UsageError(
+            f"--learn {COUNTS} is for Poisson's regression: expected --model regression, or --learn numbers"
+        )
+    survey = survey_as("numbers" if learn == COUNTS else learn)  # type: ignore[arg-type]
+    if not choice.is_regression:
+        return survey
+    classes = survey.classes
+    if (
+        learn is None
+        and len(classes) > MAX_WHOLE_CLASSES
+        and all(map(is_number, classes))
+        and not answers_among(classes)
+    ):
+        survey = replace(survey_as("numbers"), why=f"it has {len(classes)} different numbers", has_whole_labels=True)
+    has_counts = learn == COUNTS or (learn is None and _looks_like_counts(survey))
+    if learn == COUNTS:
+        survey = replace(survey, why=f"--learn {COUNTS}")
+    return adapt_to_regression(survey, Regression(counts=has_counts))
+
+
+def adapt_to_regression(survey: TableSurvey, settings: Regression) -> TableSurvey:
+    """Return the survey for a regression: each column marks its gaps, and none is mostly empty.
+
+    Raises:
+        UsageError: the table has several labels, or free text.
+    """
+    if survey.tags or survey.label_columns:
+        raise UsageError("--model regression learns one class or number: expected a task for each label, or trees")
+    old = survey.columns
+    for text in (one for one in old.columns if isinstance(one, Text)):
+        raise UsageError(f"--model regression has no coefficient for the free text in {text.name}: leave it out")
+    # If all columns are mostly empty, the run names the fault.
+    sparse = [name for name in old.names if name in survey.mostly_empty] * (len(old.names) > len(survey.mostly_empty))
+    # Without the mark, a gap in other data than the surveyed ones would be fitted as the column's mean.
+    kept = [replace(one, gaps=True) for one in old.columns if one.name not in sparse]
+    columns = Columns(
+        *kept,
+        missing=old.missing,
+        added=[name for name in old.added if name not in sparse],
+        ignored=old.ignored,
+        with_rare=[name for name in old.with_rare if name not in sparse],
+        sources=old.sources,
+        quick_draws=old.quick_draws,
+    )
+    left_out = survey.left_out | dict.fromkeys(sparse, MOSTLY_GAPS)
+    return replace(survey, columns=columns, left_out=left_out, unused=(*survey.unused, *sparse), regression=settings)
+
+
+def _looks_like_counts(survey: TableSurvey) -> bool:
+    """Return whether the labels are whole numbers from 0, of which most are small."""
+    numbers = survey.numbers
+    return survey.has_whole_labels and numbers.low == 0 and numbers.mean < MAX_MEAN_OF_COUNTS * numbers.high
