@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
     from edgetrain.sdk.device.confirming import confirm_device, forget_device_training
     from edgetrain.sdk.device.public import Device
+    from edgetrain.sdk.models.coefficients import CoefficientTable, read_coefficients
     from edgetrain.sdk.models.converting import export
     from edgetrain.sdk.models.encoding import encode, encode_columns
     from edgetrain.sdk.models.evaluating import evaluate
@@ -49,6 +50,7 @@ __all__ = [
     "ClientPart",
     "ClientSettings",
     "ClientSource",
+    "CoefficientTable",
     "DataOptions",
     "Deployment",
     "Device",
@@ -90,6 +92,7 @@ __all__ = [
     "open_site",
     "partition",
     "predict",
+    "read_coefficients",
     "simulate",
     "tables",
     "up",
@@ -106,6 +109,8 @@ _MODULES: Final = {
     "encode_columns": "sdk.models.encoding",
     "evaluate": "sdk.models.evaluating",
     "export": "sdk.models.converting",
+    "read_coefficients": "sdk.models.coefficients",
+    "CoefficientTable": "sdk.models.coefficients",
     "Predictions": "sdk.models.predictions",
     "connect": "sdk.connecting",
     "up": "sdk.connecting",

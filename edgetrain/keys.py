@@ -214,6 +214,8 @@ CLIENT_FILE: Final = "client_model.json"
 #: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
 USAGE_FILE: Final = "USAGE.md"
 USAGE_FACTS_FILE: Final = "usage.json"
+#: In a saved folder: the table of a regression.
+COEFFICIENTS_FILE: Final = "coefficients.csv"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
 ONNX_FILE: Final = "model.onnx"
 ONNX_SPEC_FILE: Final = "onnx.json"

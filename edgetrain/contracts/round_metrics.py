@@ -19,6 +19,7 @@ from pydantic import Field
 
 from edgetrain.contracts.assessment import Assessment, Caveats
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.pauses import Pause
 from edgetrain.contracts.private_results import PrivateResults
@@ -169,6 +170,7 @@ class EvaluatedRound(Contract):
     has_converged: bool = Field(
         default=False, exclude_if=lambda has: not has, description="Whether a regression needs no further round."
     )
+    coefficients: Coefficients | None = optional("Of a regression, if the round may be the published one.")
     importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)

@@ -142,7 +142,7 @@ class TaskDocument(Document):
     frozen: int | None = Field(
         default=None, description="Number of parameters in frozen layers, which are not sent; null if it is unknown."
     )
-    engine: Literal["native", "litert", "trainer", "trees"] | None = Field(
+    engine: Literal["native", "litert", "trainer", "trees", "regression"] | None = Field(
         default=None,
         description=(
             "Training engine of the first model on this machine; null before its program is built, and in lists."

@@ -14,6 +14,7 @@ from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.commands import choose_thresholds, import_pretrained, promote, rollout
 from edgetrain.cli.display import int8, scores
+from edgetrain.cli.display.coefficients import show_coefficients
 from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder, naming_missing_folder
@@ -150,6 +151,7 @@ def show(
     console.table(
         ("file", "bytes", "SHA-256"), [(file.name, file.size, file.sha256) for file in document.files], right=("bytes",)
     )
+    show_coefficients(document.coefficients)
     note_verdict(document.verdict)
     note_trades(document.verdict)
     if document.monitoring is not None:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.display.coefficients import show_coefficients
 from edgetrain.cli.display.following import follow_started
 from edgetrain.cli.display.rounds import absence_remarks, cells_of, columns_of, means_remarks
 from edgetrain.cli.display.run_result import measured_words, note_privacy, personal_words, spent_privacy
@@ -166,6 +167,7 @@ def _show(document: "RunDocument") -> None:
         console.result(remark)
     if (measured := measured_words(document)) is not None:
         console.note(measured)
+    show_coefficients(document.model.coefficients)
     note_verdict(document.model.verdict)
     if document.evaluation is not None:
         show_evaluation(document.evaluation)

@@ -16,6 +16,7 @@ import typer
 from edgetrain import keys
 from edgetrain.cli import console
 from edgetrain.cli.advice import RUNNING
+from edgetrain.cli.display.coefficients import show_coefficients
 from edgetrain.cli.display.run_result import closing_words, note_privacy
 from edgetrain.cli.display.simulation import SimulationProgress
 from edgetrain.cli.layout import Layout
@@ -166,6 +167,7 @@ def simulate(
     if as_json:
         console.emit(result.run)
     else:
+        show_coefficients(result.run.model.coefficients)
         console.result(closing_words(result.run, is_simulated=True))
         note_privacy(result.run)
     if kept is None:
@@ -174,7 +176,7 @@ def simulate(
         if out is not None:
             copying = f"edgetrain models download {shlex.quote(str(out))} --out {_name_folder(result.run.model.task)}"
             console.note(f"{out} has the clients' data. To hand on only the model: `{copying}`")
-        _note_saved(kept)
+        _note_saved(kept, has_coefficients=result.run.model.coefficients is not None)
 
 
 def _choose_task(option: str | None, in_input: object) -> str:
@@ -203,9 +205,11 @@ def _check_own_report(file: Path, save: Path | None) -> None:
     check_writable(file)
 
 
-def _note_saved(folder: Path) -> None:
+def _note_saved(folder: Path, *, has_coefficients: bool) -> None:
     """Name the report in a saved model's folder, and the command that uses the model."""
     console.note(f"Report: {folder / 'report.html'}")
+    if has_coefficients:
+        console.note(f"Coefficients: {folder / keys.COEFFICIENTS_FILE}")
     quoted = shlex.quote(str(folder))
     # A trainer that exports no model leaves only weights, which can still be evaluated.
     can_predict = any(folder.rglob(keys.MODEL_FILE)) or (folder / keys.ONNX_SPEC_FILE).exists()

@@ -38,6 +38,7 @@ ENGINES: Final = {
     "litert": "LiteRT",
     "trainer": "the task's own code, in simulations, on devices and at sites",
     "trees": "boosted trees from sums, in simulations, functions, devices and sites",
+    "regression": "a regression from sums, in simulations, functions, devices and sites",
     None: "unknown until the program is built: edgetrain tasks build",
 }
 #: The data options whose values `tasks update` writes into the task's file, so that an import no longer needs them.
@@ -97,7 +98,7 @@ def show(
     chosen, spec = described(chosen, model, console.note)
     document = describe(chosen)
     # A built-in task is not compiled just to be shown, so `spec` is None unless the program is cached. The same holds
-    # without Keras. A *standalone* model is a forest, and `constants` is the number of frozen parameters.
+    # without Keras. A *standalone* model is no network, and `constants` is the number of frozen parameters.
     if spec is None:
         document = document.model_copy(update={"engine": None})
     elif spec.trainer is not None:
@@ -105,7 +106,7 @@ def show(
             update={"engine": "trainer", "sent": spec.parameters, "frozen": spec.constants or None}
         )
     elif spec.is_standalone:
-        document = document.model_copy(update={"engine": "trees"})
+        document = document.model_copy(update={"engine": "regression" if spec.is_regression else "trees"})
     else:
         document = document.model_copy(update={"engine": engine_of(spec)})
     if as_json:
@@ -404,7 +405,7 @@ def build(
     if as_json:
         console.emit(document)
         return
-    size = "trees" if document.model == "trees" else f"{document.parameters:,} parameters"
+    size = document.model if document.model in ("trees", "regression") else f"{document.parameters:,} parameters"
     console.result(f"program {document.program_id} of task {document.task} ({size}) in {document.folder}")
     if document.uploaded_to is not None:
         console.result(f"uploaded to {document.uploaded_to}: new runs use it")

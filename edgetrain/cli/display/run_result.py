@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
+from edgetrain.cli.display.coefficients import show_coefficients
 from edgetrain.cli.display.rounds import absence_remarks, personal_score
 from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
 
@@ -31,6 +32,7 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
     if document.evaluation is not None:
         show_evaluation(document.evaluation)
         return
+    show_coefficients(document.model.coefficients)
     console.result(closing_words(document))
     note_privacy(document)
     remarks = (
@@ -72,7 +74,13 @@ def closing_words(document: "RunDocument", *, is_simulated: bool = False) -> str
 
     count = len(document.rounds)
     rounds = f"{count} round{'' if count == 1 else 's'}"
-    if count < document.input.rounds:
+    table = document.model.coefficients
+    # A regression's `rounds` are only a limit.
+    if table is not None and table.status == "converged":
+        rounds = f"converged in {rounds}"
+    elif table is not None and table.status == "separated":
+        rounds = f"separation found in {rounds}"
+    elif count < document.input.rounds:
         # If the model's record does not say why the run ended early, the input and the last metrics show it.
         target = document.input.target
         # Sites and devices measure a model one round later, so the round before the last may have reached it.
@@ -80,6 +88,8 @@ def closing_words(document: "RunDocument", *, is_simulated: bool = False) -> str
         has_budget = document.input.budget_dollars is not None
         why = "another round would exceed the budget" if has_budget and not reached else "target reached"
         rounds += f" of {document.input.rounds} ({document.model.stopped_because or why})"
+    if table is not None and table.status == "unfinished":
+        rounds += ", not converged"
     # The deviation is that of the noise which sites have added to the metrics. `client_means` names the metrics that
     # are only means of the clients' own values.
     deviation = document.rounds[-1].metrics_deviation if count else None

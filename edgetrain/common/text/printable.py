@@ -10,6 +10,8 @@ from typing import Final
 UNFIT: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
 )
+#: Characters that end a cell or a row, or control a terminal.
+CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
 #: Line ends of other systems. A terminal takes a lone carriage return for "overwrite this line".
 LINE_ENDS: Final = re.compile("\r\n?")
 REPLACEMENT: Final = "\ufffd"
@@ -25,6 +27,11 @@ FORMULA: Final = re.compile(r"""(?:^|(?<=[,;|]))(?=[\s"]*[=+\-@\uff1d\uff0b\uff0
 def printable(text: str) -> str:
     """Replace everything that is not text. Line ends and tabs stay."""
     return UNFIT.sub(REPLACEMENT, LINE_ENDS.sub("\n", text))
+
+
+def escape_controls(text: str) -> str:
+    """Return a name on one line, with escapes for its control characters."""
+    return CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
 
 
 def printable_json(document: str) -> str:

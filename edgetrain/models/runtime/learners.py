@@ -20,11 +20,13 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32
 from edgetrain.contracts import SOURCES, TaskSpec
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
 from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.learners.regression.fit import Status
 from edgetrain.federated.learners.regression.learner import RegressionLearner
+from edgetrain.federated.learners.regression.table import tabulate
 from edgetrain.federated.learners.trees.learner import MIN_CACHED_EXAMPLES, TreesLearner
 from edgetrain.federated.learners.trees.serving import ForestLearner
 from edgetrain.models.runtime.features import Seen
@@ -56,6 +58,12 @@ def rank_columns(spec: TaskSpec, model: Model, program: object = None) -> dict[s
     if not isinstance(learner, TreesLearner):
         return {}
     return dict(sorted(learner.sum_gains(model).items(), key=lambda entry: -entry[1]))
+
+
+def tabulate_coefficients(spec: TaskSpec, model: Model) -> Coefficients | None:
+    """Return a regression's table of coefficients, and None for any other model."""
+    learner = create_learner(spec) if spec.is_regression else None
+    return tabulate(spec, learner, model) if isinstance(learner, RegressionLearner) else None
 
 
 def has_converged(program: object, model: Model) -> bool:

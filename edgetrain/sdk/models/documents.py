@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain.contracts import FileEntry, Sha256
 from edgetrain.contracts.base import Document, optional
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.evaluations import EvaluationDocument
 from edgetrain.contracts.listed.versions import Version
@@ -23,6 +24,7 @@ class ModelVersion(Version):
     files: tuple[FileEntry, ...]  # type: ignore[assignment]
     is_live: bool = Field(default=False, description="True if it is the task's live version.")
     takes: str | None = optional("In `models show`: its input in words, if its task declares the kind.")
+    coefficients: Coefficients | None = optional("In `models show`: the table of a regression.")
     monitoring: Monitoring | None = optional("In `models show`: its drift and its evaluations since it was published.")
     deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
 

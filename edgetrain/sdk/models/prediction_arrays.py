@@ -80,16 +80,21 @@ def make_array(predictions: "Predictions", *, as_text: bool = False) -> Array:
     return known[chosen]
 
 
+def import_pandas() -> Any:
+    """Return the module, or raise `ExtraMissing`."""
+    try:
+        return import_module("pandas")  # the user's own: no part of Edgetrain installs it
+    except ModuleNotFoundError as error:
+        raise ExtraMissing("a DataFrame needs pandas, which is not installed: pip install pandas") from error
+
+
 def make_frame(predictions: "Predictions") -> Any:
     """Return a DataFrame with a row for each answer.
 
     Raises:
         ExtraMissing: pandas is not installed.
     """
-    try:
-        pd = import_module("pandas")  # the user's own: no part of Edgetrain installs it
-    except ModuleNotFoundError as error:
-        raise ExtraMissing("a DataFrame needs pandas, which is not installed: pip install pandas") from error
+    pd = import_pandas()
     # These columns say where an answer comes from: its file, its series in a long table, the limits of its window, and
     # the time that a forecast is for.
     places = {

@@ -13,7 +13,6 @@ A device's *personal* model is the shared version, adapted to that device's exam
 """
 
 import csv
-import re
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -34,7 +33,7 @@ from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import FORMULA, UNFIT, cut_long_lists, shortened
+from edgetrain.common.text.printable import FORMULA, cut_long_lists, escape_controls, shortened
 from edgetrain.contracts import Kind
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import ModelInterface
@@ -63,8 +62,6 @@ if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
 
-#: Characters that end a cell or a row, or control a terminal.
-CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
 BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 
 
@@ -542,5 +539,5 @@ def _as_text(text: str) -> str:
 
     A spreadsheet that opens the CSV file would otherwise run it. A number such as -1 stays as it is.
     """
-    text = CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+    text = escape_controls(text)
     return text if is_number(text) else FORMULA.sub("'", text)

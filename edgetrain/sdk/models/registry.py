@@ -14,7 +14,9 @@ from pathlib import Path
 from edgetrain import keys
 from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import DataIndex, FileEntry, Manifest, TaskSpec
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.contracts.learners import Regression
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, ProgramInvalid
 from edgetrain.inputs.declarations import find_settings
 from edgetrain.models.inference.versions import add_attached_onnx
@@ -24,7 +26,7 @@ from edgetrain.server.history.versions import read_version
 from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.published_versions import read_manifests
-from edgetrain.storage.base import ObjectStore, find_record, read_record, sha256_of
+from edgetrain.storage.base import ObjectStore, find_record, parse_record, read_record, sha256_of
 
 
 def list_models(federation: Federation, task: str | None = None, *, with_deleted: bool = False) -> Iterator[Manifest]:
@@ -68,9 +70,25 @@ def describe_models(federation: Federation, task: str | None = None) -> tuple[Mo
 
 
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
-    """Return one version's document, with the input that it takes."""
+    """Return one version's document, with the input that it takes, and the coefficients of a regression."""
     document = _describe_version(federation, manifest, _find_served_version(federation, manifest.task))
-    return document.model_copy(update={"takes": _describe_input(federation, manifest)})
+    coefficients = None if document.deleted_at else _tabulate(federation, manifest)
+    return document.model_copy(update={"takes": _describe_input(federation, manifest), "coefficients": coefficients})
+
+
+def _tabulate(federation: Federation, manifest: Manifest) -> Coefficients | None:
+    """Return a regression's table. It is None for other models, and for a damaged version, which can still be shown."""
+    if manifest.lineage.learner != Regression.name:
+        return None
+    from edgetrain.federated.weights import decode
+    from edgetrain.sdk.models.coefficients import tabulate_version
+
+    try:
+        files = fetch_version_files(federation, manifest, (keys.SPEC_FILE, keys.WEIGHTS_FILE))
+        spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
+        return tabulate_version(spec, decode(files[keys.WEIGHTS_FILE]), manifest)
+    except DataInvalid, ObjectNotFound, ProgramInvalid:
+        return None
 
 
 def _find_served_version(federation: Federation, task: str) -> int | None:

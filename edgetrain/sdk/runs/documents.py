@@ -30,6 +30,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.baselines import Baselines
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.executions import Status
@@ -161,6 +162,7 @@ class ModelDocument(Document):
         description="With `promote`: whether the version was promoted, and why.",
     )
     verdict: Verdict | None = optional("How good the model is.")
+    coefficients: Coefficients | None = optional("The table of a regression.")
 
 
 class RunDocument(Document):

@@ -10,6 +10,7 @@ from edgetrain.common.text.figures import counted, format_metric, spell_metric
 from edgetrain.contracts.metrics import means_words
 from edgetrain.federated.privacy.conditions import list_caveats
 from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.server.reports import coefficients
 from edgetrain.server.reports.baselines import build_section
 from edgetrain.server.reports.markup import element, table
 
@@ -32,6 +33,8 @@ def format_result(run: RunDocument) -> str:
         "div",
         element("h2", f"Run {run.run_id}: {counted(len(run.rounds), 'round')}"),
         [element("p", sentence) for sentence in sentences],
+        coefficients.warning(run.model.coefficients),
+        coefficients.build_section(run.model.coefficients, has_plot=False),
         table(caption, ["round", *map(spell_metric, names)], rows) if names else None,
         build_section(run.baselines),
         # These CSS classes keep Jupyter from taking dollar signs for formulas.

@@ -16,7 +16,6 @@ from edgetrain import errors, keys
 from edgetrain.contracts import (
     Cohort,
     DataIndex,
-    EvaluatedRound,
     Manifest,
     PrivacyCondition,
     ReservedRound,
@@ -24,6 +23,7 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
@@ -43,7 +43,7 @@ from edgetrain.sdk.runs.documents import (
     RunSummary,
     UpdateDocument,
 )
-from edgetrain.server.history.reading import read_evaluation, read_quality
+from edgetrain.server.history.reading import read_coefficients, read_evaluation, read_quality
 from edgetrain.server.history.rounds import FinishedRound, RunHistory, read_rounds
 from edgetrain.server.state.current_task import find_index
 from edgetrain.server.state.run_history import (
@@ -290,11 +290,12 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         is_private=run.is_protected,
         thresholds_since=manifest.lineage.thresholds_since,
     )
+    coefficients = read_coefficients(federation.runs, run, row, is_tested=bool(manifest.metrics))
     return ModelDocument(
         task=row.task,
         version=row.model_version,
         round=len(published),
-        stopped_because=_explain_stop(federation, run, choice, len(rounds)),
+        stopped_because=_explain_stop(choice, coefficients),
         manifest_key=manifest_key,
         key=weights.key,
         sha256=weights.sha256,
@@ -302,12 +303,13 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         client_means=run.means_among(manifest.metrics),
         promotion=row.promotion,
         verdict=verdict,
+        coefficients=coefficients,
     )
 
 
-def _explain_stop(federation: Federation, run: RunRecord, choice: RoundChoice | None, rounds: int) -> str | None:
-    """Return why the run has ended after so many `rounds`, if its patience or convergence has decided that."""
-    if run.is_regression:
-        last = read_record(federation.runs, keys.evaluated_round(run.run_id, rounds), EvaluatedRound)
-        return "further rounds would change no estimate" if last.has_converged else None
+def _explain_stop(choice: RoundChoice | None, coefficients: Coefficients | None) -> str | None:
+    """Return why the run has ended, if its patience or the state of its regression has decided that."""
+    if coefficients is not None:
+        reasons = {"converged": "the fit has converged", "separated": "the fit has found separation"}
+        return reasons.get(coefficients.status)
     return None if choice is None else describe_stop(choice)

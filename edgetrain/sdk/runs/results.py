@@ -53,6 +53,7 @@ if TYPE_CHECKING:
 
     from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.sdk.models.coefficients import CoefficientTable
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.model_source import ModelSource
     from edgetrain.sdk.models.predictions import Predictions
@@ -220,6 +221,14 @@ class Result:
 
         return rank_columns(self._spec, self._trained)
 
+    @property
+    def coefficients(self) -> "CoefficientTable | None":
+        """For a regression: its estimates with standard errors, intervals and p-values. It is None for other models."""
+        from edgetrain.sdk.models.coefficients import CoefficientTable
+
+        table = self.run.model.coefficients
+        return None if table is None else CoefficientTable(table)
+
     @cached_property
     def report(self) -> str:
         """The run's report, a complete HTML page. It shows no single example."""
@@ -314,7 +323,7 @@ class Result:
     ) -> Path:
         """Write the model, `history.csv` and `report.html` into a folder, and return it.
 
-        `edgetrain.predict` takes the folder.
+        `edgetrain.predict` takes the folder. A regression also gets `coefficients.csv`.
 
         An earlier model in the folder is replaced. Files that Edgetrain has not written, or that you have changed,
         are never touched.
@@ -367,7 +376,8 @@ class Result:
     def _require_exporter(self) -> "Exporter":
         """Return the object that runs the trainer's `export`, or raise `UsageError` if the task has no trainer."""
         if self._spec.is_standalone:
-            raise UsageError(f"task {self._spec.task} has trees, and no trainer: use `save(FOLDER)` or `weights`")
+            has = "a regression" if self._spec.is_regression else "trees"
+            raise UsageError(f"task {self._spec.task} has {has}, and no trainer: use `save(FOLDER)` or `weights`")
         if self._exporter is None:
             raise UsageError(
                 f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`, "

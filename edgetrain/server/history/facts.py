@@ -21,6 +21,7 @@ from edgetrain.contracts import (
     SealedRound,
     TaskSpec,
 )
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.round_metrics import RoundChoice
@@ -157,6 +158,8 @@ class RunFacts:
     tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
     #: How much each column matters to a model of trees (see `EvaluatedRound`).
     importance: Mapping[str, float] | None = None
+    #: The table of a regression, once the run has published it.
+    coefficients: Coefficients | None = None
     #: The results of a run without rounds.
     evaluation: Evaluation | None = None
 

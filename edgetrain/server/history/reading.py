@@ -26,6 +26,7 @@ from typing import Protocol
 
 from edgetrain import keys
 from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.common.text.coefficients import mention_test
 from edgetrain.contracts import (
     ClosedRound,
     Cohort,
@@ -34,10 +35,12 @@ from edgetrain.contracts import (
     Refusal,
     ReportedRound,
     RunRecord,
+    RunRow,
     SealedRound,
     TaskSpec,
     UpdateEntry,
 )
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
 from edgetrain.contracts.pauses import skip_pauses
 from edgetrain.contracts.results import RunQuality
@@ -113,7 +116,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
     thresholds_since = None if last is None else last.thresholds_since
     published = locate_results(len(rounds) if best is None else best.round, thresholds_since)
     evaluated = None
-    if spec.is_standalone and row.rounds_done:  # only trees have an importance of columns
+    if spec.is_standalone and not spec.is_regression and row.rounds_done:  # only trees have an importance of columns
         evaluated = find_record(
             stores.runs, keys.evaluated_round(run_id, best.round if best else row.rounds_done), EvaluatedRound
         )
@@ -135,6 +138,7 @@ def read_facts(stores: RunRecordStores, run_id: str) -> RunFacts:
         choice=best,
         thresholds_since=thresholds_since,
         importance=None if evaluated is None else evaluated.importance,
+        coefficients=read_coefficients(stores.runs, record, row, is_tested=any(one.metrics for one in rounds)),
         evaluation=read_evaluation(stores.runs, record, spec),
     )
 
@@ -150,6 +154,16 @@ def read_current_facts(stores: RunRecordStores, state: RunState) -> RunFacts:
 def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:
     """Return the results of the model of a run that has ended after this many rounds, or None."""
     return find_record(runs, keys.round_quality(run_id, rounds), RunQuality) if rounds else None
+
+
+def read_coefficients(runs: ObjectStore, run: RunRecord, row: RunRow, *, is_tested: bool) -> Coefficients | None:
+    """Return the table of the regression that a run has published, or None. `is_tested` says that it has metrics."""
+    if not run.is_regression or row.model_version is None:
+        return None
+    last = find_record(runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound)
+    if last is None or last.coefficients is None:
+        return None
+    return mention_test(last.coefficients, is_tested=is_tested, has_sites=bool(run.input.sites))
 
 
 def read_evaluation(runs: ObjectStore, run: RunRecord, spec: TaskSpec) -> Evaluation | None:

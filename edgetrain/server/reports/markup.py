@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from edgetrain.common.text.printable import printable
+from edgetrain.server.reports.numbers import keep_numbers_whole
 
 #: The elements that have neither content nor a closing tag.
 VOID: Final = frozenset({"meta", "br", "hr", "col"})
@@ -50,6 +51,13 @@ def joined(children: Iterable[Child], between: str = "") -> Markup:
     return Markup(between.join(parts))
 
 
+def mark_code(sentence: str) -> list[str]:
+    """Return the parts of a sentence, with those between backticks as code."""
+    # `keep_numbers_whole` prevents line breaks within a number. After the split, every second part was in backticks.
+    parts = keep_numbers_whole(sentence).split("`")
+    return [element("code", part) if number % 2 else part for number, part in enumerate(parts)]
+
+
 def _attribute(name: str, value: Attribute) -> str:
     if value is None or value is False:
         return ""
@@ -58,11 +66,17 @@ def _attribute(name: str, value: Attribute) -> str:
 
 
 def table(
-    caption: str, columns: Sequence[str], rows: Iterable[Sequence[Child]], *, numbers: Iterable[int] = ()
+    caption: str,
+    columns: Sequence[str],
+    rows: Iterable[Sequence[Child]],
+    *,
+    numbers: Iterable[int] = (),
+    foot: Sequence[Child] = (),
 ) -> Markup:
     """Build a table that scrolls by itself and can be reached by keyboard.
 
     The first cell of each row is its heading. `numbers` are the indexes of the columns that are aligned right.
+    `foot` has the first cells of a row below all others.
     """
     number_columns = set(numbers)
 
@@ -78,7 +92,9 @@ def table(
         "tr", [element("th", name, scope="col", class_=class_of(index)) for index, name in enumerate(columns)]
     )
     body = [element("tr", [body_cell(index, cell) for index, cell in enumerate(row)]) for row in rows]
-    drawn = element("table", element("caption", caption), element("thead", head), element("tbody", body))
+    cells = [element("td", cell) for cell in (*foot, *[""] * (len(columns) - len(foot)))]
+    below = element("tfoot", element("tr", cells), aria_hidden="true") if foot else None
+    drawn = element("table", element("caption", caption), element("thead", head), element("tbody", body), below)
     return element("div", drawn, class_="scroller", tabindex=0, role="region", aria_label=caption)
 
 

@@ -33,7 +33,18 @@ from edgetrain.federated.privacy.example_origins import compute_run_example_epsi
 from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.redaction import redact_run
-from edgetrain.server.reports import baselines, client_tests, importance, numbers, sections, seen_images, verdict, work
+from edgetrain.server.reports import (
+    baselines,
+    client_tests,
+    coefficients,
+    importance,
+    model_card,
+    numbers,
+    sections,
+    seen_images,
+    verdict,
+    work,
+)
 from edgetrain.server.reports.assessment import title_of_examples, worst_examples
 from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
 from edgetrain.server.reports.devices import device_metrics
@@ -46,6 +57,8 @@ from edgetrain.server.reports.style import STYLE, policy
 
 #: The sections in their order: each one's HTML id, and its title in the table of contents.
 CONTENTS: Final = {
+    "coefficients": coefficients.TITLE,
+    "card": model_card.TITLE,
     "verdict": verdict.TITLE,
     "worth": baselines.TITLE,
     "clients": client_tests.TITLE,
@@ -99,6 +112,8 @@ def report(
     is_plain = not facts.is_private
     # One entry for each key of `CONTENTS`, in the same order.
     body = [
+        coefficients.build_section(facts.coefficients),
+        model_card.build_for_run(facts),
         _how_good(facts, images),
         None if facts.record.is_protected else baselines.build_section(worth),
         _results_by_client(facts, images, command),
@@ -126,6 +141,7 @@ def report(
         element("ul", badges(facts), class_="badges"),
         _failure(facts),
         _note_deletion(facts),
+        coefficients.warning(facts.coefficients),
         verdict.warning(facts.verdict),
         figures(_figures(facts, cost.dollars)),
     ]
@@ -307,9 +323,11 @@ def _summarize_run(facts: RunFacts) -> str:
     elif not run_input.functions:
         clients = f"up to {numbers.counted(run_input.devices, 'device')} in each round"
     local = f" with the local layers {', '.join(run_input.local_layers)}" if run_input.local_layers else ""
+    rounds = f"{numbers.counted(len(facts.rounds), 'round')} of {run_input.rounds}"
+    if facts.coefficients is not None and facts.coefficients.status == "converged":
+        rounds = f"converged in {numbers.counted(len(facts.rounds), 'round')}"
     return (
-        f"{facts.record.method}{local}, {numbers.counted(len(facts.rounds), 'round')} of {run_input.rounds}, "
-        f"{clients}, "
+        f"{facts.record.method}{local}, {rounds}, {clients}, "
         f"started {facts.record.created_at[:19].replace('T', ' ')} UTC"
     )
 

@@ -55,13 +55,13 @@ def learning(facts: RunFacts) -> Markup:
         return section("learning", "Training results", element("p", scores + why, class_="lead"))
     metrics = [name for name in numbers.metrics_in(round_.metrics for round_ in rounds) if name != "loss"]
     charts = [
-        draw(_metric_chart(name, rounds, _test_data(facts), means), f"chart-{index}")
+        draw(_metric_chart(name, rounds, name_test_data(facts), means), f"chart-{index}")
         for index, name in enumerate(metrics)
         # This baseline gets no chart: it is a second line in the chart of ap50.
         if name != CONSTANT_AP50
     ]
     if facts.last is not None or any(round_.train_loss is not None for round_ in rounds):
-        charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
+        charts.append(draw(_loss_chart(rounds, name_test_data(facts), means), "chart-loss"))
     # The names of a trainer's own figures, each once and in the order in which they first appear.
     figures = dict.fromkeys(name for round_ in rounds for name in round_.train_metrics)
     charts += [draw(_figure_chart(name, rounds), f"chart-own-{index}") for index, name in enumerate(figures)]
@@ -105,16 +105,16 @@ def _learned(facts: RunFacts) -> str:
         return f"There are no metrics: {why}."
     if last.has_reported_metrics:
         return (
-            f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, "
+            f"After round {last.number}: {_scores(last, facts.client_means)}, on {name_test_data(facts)}, "
             "as they have reported it."
         )
     examples = ""
     if facts.data.is_counted and not facts.is_private:
         examples = f"{numbers.counted(facts.data.test_examples, 'example')} in "
-    return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}{_test_data(facts)}."
+    return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}{name_test_data(facts)}."
 
 
-def _test_data(facts: RunFacts) -> str:
+def name_test_data(facts: RunFacts) -> str:
     """Name the examples on which the run's models were measured."""
     if not any(round_.has_reported_metrics for round_ in facts.rounds):
         # A task that reads its own data may have no common test file. Each client then has its own test set.

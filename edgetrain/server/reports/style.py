@@ -88,6 +88,15 @@ background:var(--band)}
 .inputs :is(th,td){white-space:nowrap;font-variant-numeric:tabular-nums}
 .inputs tr>:nth-child(4){border-left:1px solid var(--edge);padding-left:.75rem}
 .seen svg.example{max-width:13rem}
+.card .facts{display:block}.card .facts div{grid-template-columns:min(7rem,100%) minmax(0,52rem)}
+@media (max-width:26rem){.card .facts div{display:block}}
+ul.note{padding-left:1.2rem;max-width:52rem}.unseen{position:absolute;clip-path:inset(50%)}
+.forest table{width:100%}.forest tbody :is(th,td){vertical-align:middle}.forest small{color:var(--soft)}
+.forest tbody th{overflow-wrap:anywhere;min-width:8rem}.forest tfoot td{height:1.6rem}
+.forest tr>:nth-child(2){position:relative;width:32%;min-width:15rem}
+.forest :is(th,td)>svg{position:absolute;inset:0;width:100%;height:100%}.forest svg{overflow:visible}
+.forest text{text-anchor:middle;font-weight:400}.forest :is(circle,path){fill:var(--l0)}.no-effect{stroke:var(--soft)}
+.forest :is(.interval,circle){stroke:var(--l0);stroke-width:2}.forest .unsure{fill:var(--card)}
 tr.sum th,tr.sum td{font-weight:650}td.words{min-width:16rem}
 pre{background:var(--page);border:1px solid var(--edge);border-radius:.4rem;padding:.6rem .75rem;overflow-x:auto;\
 margin:.4rem 0 .9rem;

@@ -14,8 +14,7 @@ from edgetrain.contracts.quality import BoxCounts, Quality
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import worst_first
 from edgetrain.server.reports.assessment import assessment_tables
-from edgetrain.server.reports.markup import Markup, element, table
-from edgetrain.server.reports.numbers import keep_numbers_whole
+from edgetrain.server.reports.markup import Markup, element, mark_code, table
 from edgetrain.server.reports.sections import section, shown_of
 
 TITLE: Final = "How good it is"
@@ -28,7 +27,7 @@ def warning(verdict: Verdict | None) -> Markup | None:
     if verdict is None or verdict.warning is None:
         return None
     link = element("a", "What to try", href="#verdict")
-    return element("div", element("p", element("strong", _marked_up(verdict.warning)), " ", link), class_="alert")
+    return element("div", element("p", element("strong", mark_code(verdict.warning)), " ", link), class_="alert")
 
 
 def how_good(verdict: Verdict | None) -> Markup | None:
@@ -39,17 +38,10 @@ def how_good(verdict: Verdict | None) -> Markup | None:
     return section(
         "verdict",
         TITLE,
-        [element("p", _marked_up(sentence)) for sentence in verdict.sentences()],
+        [element("p", mark_code(sentence)) for sentence in verdict.sentences()],
         None if quality is None or not quality.test.classes else _by_class(quality),
         None if verdict.assessment is None else assessment_tables(verdict.assessment),
     )
-
-
-def _marked_up(sentence: str) -> list[str]:
-    """Return the parts of a sentence, with those between backticks as code."""
-    # `keep_numbers_whole` prevents line breaks within a number. After the split, every second part was in backticks.
-    parts = keep_numbers_whole(sentence).split("`")
-    return [element("code", part) if number % 2 else part for number, part in enumerate(parts)]
 
 
 def _by_class(quality: Quality) -> Markup:

@@ -103,8 +103,10 @@ def steps(facts: RunFacts) -> Markup:
         ),
         element("div", draw(chart, "chart-seconds"), draw(sizes, "chart-bytes"), class_="charts"),
         table("Steps of a round", columns, rows, numbers=range(1, 5)),
-        # A *standalone* model is a learner's own, such as a forest, and may grow from round to round.
-        element("p", "The model is counted with its first size.", class_="note") if facts.spec.is_standalone else None,
+        # A *standalone* model is a learner's own, and unless it is a regression, it grows from round to round.
+        element("p", "The model is counted with its first size.", class_="note")
+        if facts.spec.is_standalone and not facts.spec.is_regression
+        else None,
         element(
             "p",
             "The sizes are those of models, updates, sums and examples, computed from their shapes. "

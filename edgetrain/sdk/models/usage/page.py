@@ -15,6 +15,7 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.models.inference.answer_parts import CLASSES, AnswerPart
 from edgetrain.models.inference.interfaces import describe_interface
@@ -24,10 +25,19 @@ from edgetrain.sdk.models.usage.facts import ModelFiles, collect_facts
 Facts = Mapping[str, Any]
 
 
-def describe_usage(spec: TaskSpec, files: ModelFiles, owner: str | None = None) -> dict[str, bytes]:
-    """Return both files, for a model that is no detector. The sentence `owner` says which client's model it is."""
+def describe_usage(
+    spec: TaskSpec, files: ModelFiles, owner: str | None = None, table: Coefficients | None = None
+) -> dict[str, bytes]:
+    """Return both files, for a model that is no detector.
+
+    The sentence `owner` says which client's model it is, and `table` is that of a regression.
+    """
     facts = collect_facts(spec, files)
     sections = [f"# How to use the model {spec.task}", *filter(None, [owner]), wording.INTRODUCTION]
+    if table is not None:
+        # The sentences have users' names, which an indented block keeps from being read as Markdown.
+        sentences = "\n".join(f"    {one}" for one in (table.summary, *table.warnings, *table.notes))
+        sections += ["## The coefficients", wording.COEFFICIENTS, f"About this fit:\n\n{sentences}"]
     if files.takes_columns:
         sections += _describe_column_graph(facts, files.parts)
     sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(files)]

@@ -19,6 +19,12 @@ This page says how to get the answers of `edgetrain.predict` without Edgetrain. 
 programs. Names are written as strings of JSON, and positions count from 0.
 """
 
+COEFFICIENTS: Final = f"""
+The model is a regression. `{keys.COEFFICIENTS_FILE}` has a row for each term with an estimate, in its column's own \
+unit.
+`low` and `high` are the ends of the estimate's 95 % interval, and `ratio` is e to the power of the estimate.
+"""
+
 #: The kinds of columns -> what an ONNX graph with an input for each column takes for them.
 GRAPH_INPUTS: Final = {
     ("number",): """

@@ -1,4 +1,4 @@
-"""Add `USAGE.md` and `usage.json` to a staged model.
+"""Add `USAGE.md` and `usage.json` to a staged model, and `coefficients.csv` to a regression.
 
 The two files tell people and programs how to run a saved model without Edgetrain. This module collects the facts, and
 `page.py` writes the text. `saving.py` calls `write_usage` after it has added the wanted format. A *staged* model is in
@@ -15,6 +15,7 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
 from edgetrain.models.inference.answer_parts import list_answer_parts
 from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.sdk.models.coefficients import format_csv, tabulate_folder
 from edgetrain.sdk.models.model_source import ClientModel
 from edgetrain.sdk.models.saved_files import list_staying_files
 from edgetrain.sdk.models.staged_models import StagedModel
@@ -27,7 +28,7 @@ HEADER_BYTES: Final = 64
 
 
 def write_usage(model: StagedModel, folder: Path) -> None:
-    """Write the two files into the staged model's folder. `folder` is the user's, and is only read.
+    """Write the files into the staged model's folder. `folder` is the user's, and is only read.
 
     If `folder` has the same model already, its other formats will stay there, so they are described, too.
 
@@ -50,7 +51,10 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     # Only a personal model has this file, which says whose model it is.
     body = model.read(keys.CLIENT_FILE)
     owner = None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).introduce()
-    write_files(model.folder, describe_usage(model.spec, files, owner))
+    table = tabulate_folder(model)
+    write_files(model.folder, describe_usage(model.spec, files, owner, table))
+    if table is not None:
+        write_files(model.folder, {keys.COEFFICIENTS_FILE: format_csv(table)})
 
 
 def _takes_columns(onnx_file: Path) -> bool:

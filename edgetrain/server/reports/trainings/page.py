@@ -8,7 +8,7 @@ from typing import Final
 
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.single_examples import drop_examples
-from edgetrain.server.reports import client_tests, numbers, seen_images, verdict
+from edgetrain.server.reports import client_tests, model_card, numbers, seen_images, verdict
 from edgetrain.server.reports.assessment import title_of_examples, worst_examples
 from edgetrain.server.reports.markup import Markup, element
 from edgetrain.server.reports.page import BAD, GOOD, ODD, document, figures, withhold_examples
@@ -35,6 +35,7 @@ def training_report(facts: TrainingFacts, *, with_examples: bool) -> str:
         images = images and withhold_examples(title_of_examples(judgement), withheld)
     # Each key is the id of its section, to which the page's navigation links. A section that is None is left out.
     parts = {
+        "card": (model_card.TITLE, model_card.build_for_training(facts)),
         "verdict": (verdict.TITLE, verdict.how_good(judgement)),
         "clients": (client_tests.TITLE, client_tests.results_by_client(facts.verdict, command=withheld)),
         "decision": ("Decision", sections.decision(facts)),
