@@ -18,6 +18,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import Words, worded
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, TaskSpec
+from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -280,6 +281,7 @@ def make_reader_task(spec: TaskSpec) -> Task:
         y=spec.y,
         columns=columns,
         is_trainer=spec.trainer is not None,
+        learner=Regression() if spec.is_regression else None,
         preprocessing=spec.preprocessing,
         input_spec=spec.input_spec,
         x_range=spec.input_spec.range,

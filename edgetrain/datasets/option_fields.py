@@ -72,7 +72,7 @@ class _FirstFields:
         Option(
             SPLIT,
             "Share for the test set, of your own data without one and of generated writers (default: "
-            "0.1, up to 0.2 for few clients).",
+            "0.1, up to 0.2 for few clients). With 0, a regression is fitted to all rows.",
             is_share=True,
             metavar="SHARE",
         ),
@@ -153,7 +153,7 @@ class _FirstFields:
         Learned | Literal["classes", "numbers", "counts", "tags"] | None,
         Option(
             TABLES,
-            "For a new task: content of the label column "
+            "For a new task: content of the label column; counts give a regression Poisson's family "
             "(default: tags for cells such as a;b, classes for other words and a few whole numbers).",
         ),
     ] = None

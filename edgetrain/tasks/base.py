@@ -22,7 +22,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, TaskOrigin, TensorSpec, TrainingDefaults
 from edgetrain.contracts.heads import Head
-from edgetrain.contracts.learners import LearnerSettings
+from edgetrain.contracts.learners import LearnerSettings, Regression
 from edgetrain.contracts.scaling import LabelScale
 from edgetrain.contracts.tasks import InputSpec
 from edgetrain.errors import UsageError
@@ -85,6 +85,11 @@ def columns_of(task: object) -> Columns | None:
     """Return a task's attribute `columns`, if that is the encoding of a table."""
     columns = getattr(task, "columns", None)
     return columns if isinstance(columns, Columns) else None
+
+
+def has_regression(task: "Task") -> bool:
+    """Return whether the task's learner is a `Regression`. Its `kind` may be another one."""
+    return isinstance(task.learner, Regression)
 
 
 def find_label_scale(task: object) -> LabelScale | None:

@@ -39,7 +39,7 @@ def import_(
             help=(
                 "The task's model to train (default: the current one, or the first; "
                 "for detection, the one that suits the images). "
-                f"For a new task {describe_choices()}; for tables: trees or network."
+                f"For a new task {describe_choices()}; for tables: trees, regression or network."
             ),
             show_default=False,
         ),

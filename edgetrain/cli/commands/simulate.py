@@ -72,7 +72,8 @@ def simulate(
     model: Annotated[
         str | None,
         typer.Option(
-            help=f"The task's model to train. For a new task {describe_choices()}; for tables: trees or network.",
+            help=f"The task's model to train. For a new task {describe_choices()}; "
+            "for tables: trees, regression or network.",
             show_default="the first, or the one that suits the data",
             rich_help_panel=RUN,
         ),

@@ -225,7 +225,7 @@ def new(
     model: Annotated[
         str | None,
         typer.Option(
-            help=f"For a task {describe_choices()}; for tables: trees or network.",
+            help=f"For a task {describe_choices()}; for tables: trees, regression or network.",
             show_default="the one that suits the data",
         ),
     ] = None,

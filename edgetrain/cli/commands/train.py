@@ -252,7 +252,7 @@ def _show_training(document: "TrainingDocument") -> None:
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     """Train in this process for `--local`, and print the result. Nothing is published."""
     from edgetrain.common.phases import showing_progress
-    from edgetrain.contracts.learners import Trees
+    from edgetrain.contracts.learners import Standalone
     from edgetrain.datasets.sources import ClientSource
     from edgetrain.inputs.tables.parsed_files import keep_parsed_files
     from edgetrain.models.evaluation.verdicts import verdict_of
@@ -272,7 +272,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         open_or_generate_task(task, options, console, model=settings["model"], network_reason=CENTRAL) as chosen,
     ):
         name = chosen.name  # `task` may be a file
-        if isinstance(chosen.learner, Trees):  # they have no network that the job could train
+        if isinstance(chosen.learner, Standalone):  # it has no network that the job could train
             refuse_central_training(name, chosen.learner)
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         # Anything else is a split of the task's own data over clients, which central training does not need.

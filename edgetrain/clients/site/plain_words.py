@@ -30,7 +30,7 @@ NO_BUDGET: Final = (
     "A privacy budget prevents that (max_example_epsilon; `edgetrain site new --epsilon 8` writes such a policy)"
 )
 SUMS: Final = (
-    'With "sums" in shares, trees or a linear layer get exact sums about groups that the operator chooses. '
+    'With "sums" in shares, learners such as trees get exact sums about groups that the operator chooses. '
     "They can show single rows, "
     "also with masks: min_group holds only for an update as a whole, and min_steps does not apply"
 )

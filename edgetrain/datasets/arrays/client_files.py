@@ -289,7 +289,7 @@ class NpzSource(ClientSource):
         # `_read` fills this with the runs of consecutive rows, each as its top-level file or folder and its length.
         self.origins = {"train": [], "test": []}
         have_tests = all("test_x" in map(str.lower, names) for names in self._names.values())
-        sources = RowSources(replace(self._hold_out, share=0) if have_tests else self._hold_out)
+        sources = RowSources(replace(self._hold_out, share=0) if have_tests else self._hold_out, self._task)
         sources.column = self._id_array or ""
         tests = dict[str, ClientPart]()
         for rows in sources.mark(self._read_clients(remarks, counts, tests)):

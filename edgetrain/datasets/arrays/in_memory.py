@@ -81,7 +81,8 @@ class ArraySource(ClientSource):
         sides = Sides(self.earlier_sides)
         # If Edgetrain has made up the clients, an example's set must not depend on that division.
         sides.pooled = None if self.has_owners else sum(len(y) for _, y, *_ in self._clients.values())
-        sources = RowSources(self._hold_out if self.positions is None else replace(self._hold_out, clients=1))
+        hold_out = self._hold_out if self.positions is None else replace(self._hold_out, clients=1)
+        sources = RowSources(hold_out, self._task)
         clients = map(self._list_rows, self._clients)
         marked = sources.mark(clients) if self.positions is None else _mark_pooled([*clients], self.positions, sources)
         for rows in marked:

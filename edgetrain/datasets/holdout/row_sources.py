@@ -2,6 +2,7 @@
 
 The sources are the first of these that the data have: ids (`ids.py`), clients that each have one label, or stretches of
 ordered rows that resemble their neighbours. The last stretches are tested, unless these would lack a class.
+A regression gets only ids: its standard errors depend on the sources, and must not depend on the order of the rows.
 
 Clients are examined in *batches*. If the first batch has sources, all clients get that kind. Otherwise each later batch
 decides for itself, so that no source is on both sides. With `is_apart`, each client decides alone.
@@ -28,7 +29,7 @@ from edgetrain.datasets.holdout.stretches import TESTED_STRETCHES
 from edgetrain.datasets.holdout.timelines import Timeline, find_timeline
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.tasks.base import Task
+from edgetrain.tasks.base import Task, has_regression
 from edgetrain.tasks.example_identity import Mask, hash_rows
 
 #: A batch has this many clients, or fewer if their inputs have this many bytes.
@@ -116,8 +117,9 @@ class _Plan:
 class RowSources:
     """Finds the sources during one reading of the data."""
 
-    def __init__(self, hold_out: HoldOut) -> None:
+    def __init__(self, hold_out: HoldOut, task: Task | None = None) -> None:
         self._hold_out = hold_out
+        self._takes_only_ids = task is not None and has_regression(task)
         #: What the reader calls the ids that it gives its rows.
         self.column = ""
         #: Whether they are known to be ids. If only a name speaks for that, they also have to repeat.
@@ -186,7 +188,7 @@ class RowSources:
         ids = next((rows.sources for rows in clients if rows.sources is not None), None)
         if ids is not None and (self.is_certain or _are_enough(ids)):
             return _Plan("ids")
-        if hold_out.sources == NO_SOURCES:
+        if hold_out.sources == NO_SOURCES or self._takes_only_ids:
             return _Plan("rows")
         clients = [rows for rows in clients if len(rows.examples[1]) > 1]
         timelines = [_find_timeline(rows) for rows in clients]

@@ -173,7 +173,7 @@ class TableSource(ClientSource):
             self.columns = columns.names  # the data set remembers the order that the first table has decided
         clocks = RowClocks(columns, (*self._form.learned, *self._form.label_columns))
         are_files = options.client_column is None and options.clients is None
-        sources = RowSources(replace(self._hold_out, clients=len(self._tables) if are_files else 1))
+        sources = RowSources(replace(self._hold_out, clients=len(self._tables) if are_files else 1), self._task)
         findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), sources, clocks)
         self.origins = {"train": findings.origins}
         differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)

@@ -14,7 +14,7 @@ from edgetrain import limits
 from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, ScoredModel
 from edgetrain.contracts.assessment import Assessment, PublishedResult
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import Regression, Trees
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.results import ModelResults
@@ -128,7 +128,7 @@ def _name_remedy(learner: str | None, passes: str, *, has_declined: bool) -> str
     if learner == Trees.name:
         rows = 2 * limits.MIN_GROUP
         return f"{longer}other settings of `Trees` in the task's file (a split needs {rows} training rows)"
-    return "more examples"
+    return "other columns, or `--model trees`, which finds curves" if learner == Regression.name else "more examples"
 
 
 def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict | None:

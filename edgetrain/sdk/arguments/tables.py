@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Any
 
 from edgetrain.common.options import list_texts
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import Standalone
 from edgetrain.datasets.from_options import wants_forecast
 from edgetrain.datasets.holdout.sources import NO_SOURCES
 from edgetrain.datasets.options import DataOptions
@@ -98,7 +98,7 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
         return None
     # The columns of `x` must be found in the task: by their position, or by their names.
     file = file_of_task(task)
-    takes_rows = isinstance(task.learner, Trees) or (file is not None and is_generated(file))
+    takes_rows = isinstance(task.learner, Standalone) or (file is not None and is_generated(file))
     if takes_rows and (are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs)):
         return given.options.first_label_column or find_label_column(task)
     return None

@@ -20,7 +20,7 @@ import numpy as np
 from edgetrain.common.phases import shown
 from edgetrain.common.text.answers import answers_among, in_order, one_spelling
 from edgetrain.contracts import TaskOrigin, TaskSpec
-from edgetrain.contracts.learners import Linear, Trees
+from edgetrain.contracts.learners import Linear, Regression, Standalone
 from edgetrain.datasets.tables.frames import convert_labels, convert_to_array, count_examples, is_frame
 from edgetrain.errors import TaskNotFound, UsageError
 from edgetrain.inputs.arrays.head_labels import list_head_labels
@@ -127,9 +127,11 @@ def _check_keras_arguments(given: Given) -> None:
             "expected a file with initial_weights, train and "
             'evaluate (docs/own_trainer.md), as in edgetrain.simulate("trainer.py", data=parts)'
         )
-    if isinstance(model, Trees):
+    if isinstance(model, Standalone):
+        chosen = ', model="regression"' if isinstance(model, Regression) else ""
         raise TaskNotFound(
-            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", data=(x, y)) writes one'
+            f"the task is {type(model).__name__}, which belongs into a task's file: "
+            f'edgetrain.simulate("NAME", data=(x, y){chosen}) writes one'
         )
     if not callable(model):
         raise TaskNotFound(

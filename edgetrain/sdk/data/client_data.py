@@ -13,7 +13,7 @@ A *part* is one client's training examples or its test examples (`held_out`), or
 
 import hashlib
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -72,7 +72,7 @@ from edgetrain.sdk.data.task_data import (
 from edgetrain.sdk.data.trained_tests import is_new_to_all, store_marked
 from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
 from edgetrain.storage.base import ObjectStore, find_record, sha256_of
-from edgetrain.tasks.base import Task
+from edgetrain.tasks.base import Task, has_regression
 from edgetrain.tasks.example_identity import Keys
 from edgetrain.tasks.label_signs import count_signs, describe_signs
 
@@ -235,7 +235,9 @@ def store_clients(
         return store_marked(federation, store(first_id, settings), history)
     except _SideEmpty as side:
         fault = f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
-        if str(side) == "test" and any(has_code(note, "sources") for note in source.notes):
+        if str(side) == "test" and settings.get("hold_out", {}).get("share") == 0 and not source.has_common_test:
+            fault += f"; only a regression does without them, so give a larger {option('test_share')}"
+        elif str(side) == "test" and any(has_code(note, "sources") for note in source.notes):
             fault += (
                 "; their sources, such as people, are too few to test one and still train on each class: "
                 f"add more, or give {option('sources', NO_SOURCES)} if the model is only for those that it knows"
@@ -306,15 +308,18 @@ def _store_dataset(
             )
         if progress is not None:
             progress(number + 1, len(source))
-    parts: tuple[tuple[str, Sized], ...] = (("training", state.clients), ("test", tests))
-    for part, entries in parts:
-        if not entries:
-            raise _SideEmpty(part)
+    if not state.clients:
+        raise _SideEmpty("training")
+    if not tests:
+        # A regression's result is its coefficients, so it may be fitted to all rows.
+        if not has_regression(task) or hold_out.get("share") != 0 or source.has_common_test:
+            raise _SideEmpty("test")
+        tests.add(NO_CLIENT, np.zeros((0, *task.x.shape), np.float32), np.zeros((0, *task.y[0].shape), np.float32))
     shared = np.zeros(len(tests), np.bool_)
     may_be_chance = False
     chance = 0.0
     recurring_share = 0.0
-    if state.trained:
+    if state.trained and tests:
         trained = np.concatenate(state.trained)
         # Equal inputs that were recorded at different times are not copies.
         is_recurring = np.isin(trained[:, 0], source.recurring_inputs)

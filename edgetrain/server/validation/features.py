@@ -98,7 +98,7 @@ DEPLOYED_TRAINER: Final = Feature(
     "a trainer, outside simulations", lambda run: run.place == "deployment" and TRAINER.is_in(run)
 )
 LEARNER: Final = task_feature("a learner, such as trees", lambda spec: spec.learner)
-TREES: Final = task_feature("trees", lambda spec: spec.is_standalone)
+TREES: Final = task_feature("trees or a regression", lambda spec: spec.is_standalone)
 # These are the first rounds of a run with DP-SGD, which measure how to centre and scale the inputs and labels.
 SCALING: Final = Feature(
     "`example_privacy.scaling_rounds`",

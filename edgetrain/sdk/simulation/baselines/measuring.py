@@ -124,6 +124,11 @@ def measure_baselines(run: FinishedRun, reporter: Reporter, *, is_asked: bool | 
 
     Personal models are measured by default, even if the other rows are too costly.
     """
+    data = run.facts.data
+    if not (data.test_examples or data.client_tests):  # a regression on all rows
+        if is_asked:
+            reporter.note("There are no baselines, because no example is held out to compare them on.")
+        return None
     has_all_rows = is_default(run, reporter) if is_asked is None else is_asked
     record = run.facts.record
     if not has_all_rows and not (is_asked is None and record.input.personal and not record.is_protected):
