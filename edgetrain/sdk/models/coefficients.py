@@ -80,11 +80,10 @@ class CoefficientTable(Sequence[Coefficient]):
 
     def _repr_html_(self) -> str:
         """Show it in a notebook. The classes keep Jupyter from taking dollar signs for formulas."""
-        from edgetrain.server.reports.coefficients import build_section, warning
+        from edgetrain.server.reports.coefficients import build_section
         from edgetrain.server.reports.markup import element
 
-        parts = warning(self.fit), build_section(self.fit, has_plot=False)
-        return element("div", parts, class_="tex2jax_ignore mathjax_ignore")
+        return element("div", build_section(self.fit, has_plot=False), class_="tex2jax_ignore mathjax_ignore")
 
     def to_frame(self) -> Any:
         """Return a DataFrame with the columns of `coefficients.csv`.

@@ -33,7 +33,6 @@ def format_result(run: RunDocument) -> str:
         "div",
         element("h2", f"Run {run.run_id}: {counted(len(run.rounds), 'round')}"),
         [element("p", sentence) for sentence in sentences],
-        coefficients.warning(run.model.coefficients),
         coefficients.build_section(run.model.coefficients, has_plot=False),
         table(caption, ["round", *map(spell_metric, names)], rows) if names else None,
         build_section(run.baselines),

@@ -5,6 +5,7 @@ plot stays beside its numbers. It is drawn on the scale of the coefficients, whi
 """
 
 from collections.abc import Sequence
+from itertools import compress
 from math import exp, log
 from typing import Final, NamedTuple
 
@@ -25,7 +26,7 @@ MAX_RATIO: Final = 1000
 MARGIN: Final = 7
 MIN_TICK_DISTANCE: Final = 15
 #: The round ratios for a wide axis. The earlier ones are preferred.
-ROUND_RATIOS: Final = (1, 10, 0.1, 100, 0.01, 1000, 0.001, 2, 0.5, 5, 0.2, 3, 0.3, 30, 0.03)
+ROUND_RATIOS: Final = (1, 10, 0.1, 100, 0.01, 1000, 0.001, 2, 0.5, 5, 0.2, 3, 0.3, 30, 0.03, 1.5, 0.7)
 
 
 class Axis(NamedTuple):
@@ -41,11 +42,12 @@ class Axis(NamedTuple):
 
 
 def warning(coefficients: Coefficients | None) -> Markup | None:
-    """Build the warnings for the top of the page, or return None if there are none."""
+    """Build the line for the top of the page that leads to the table's warnings, or return None if it has none."""
     if coefficients is None or not coefficients.warnings:
         return None
-    sentences = [element("p", element("strong", mark_code(one))) for one in coefficients.warnings]
-    return element("div", sentences, class_="alert")
+    text = "The fit has not converged." if coefficients.status == "unfinished" else "The coefficients may mislead."
+    link = element("a", "Why", href="#coefficients")
+    return element("div", element("p", element("strong", text), " ", link), class_="alert")
 
 
 def build_section(coefficients: Coefficients | None, *, has_plot: bool = True) -> Markup | None:
@@ -56,6 +58,7 @@ def build_section(coefficients: Coefficients | None, *, has_plot: bool = True) -
         "coefficients",
         TITLE,
         element("p", coefficients.summary),
+        [element("p", element("strong", mark_code(one)), class_="alert") for one in coefficients.warnings],
         _build_table(coefficients, has_plot=has_plot) if coefficients.terms else None,
         element("ul", [element("li", mark_code(one)) for one in coefficients.notes], class_="note"),
     )
@@ -69,8 +72,9 @@ def _build_table(coefficients: Coefficients, *, has_plot: bool) -> Markup:
     scale = _draw_scale(axis, marks)
     headings = ["term", ratio or "estimate", f"95{NO_BREAK}% interval", "p", "estimate", "std. error", "rows"]
     rows = [_list_cells(row, is_ratio=ratio is not None) for row in coefficients.terms]
-    if ratio is None:
-        headings, *rows = ([*cells[:4], *cells[5:]] for cells in (headings, *rows))
+    # Without ratios, the estimate would be there twice. Only levels have their own rows.
+    is_shown = [True, True, True, True, ratio is not None, True, any(row.rows for row in coefficients.terms)]
+    headings, *rows = ([*compress(cells, is_shown)] for cells in (headings, *rows))
     caption = f"{(ratio or 'coefficient').capitalize()}s"
     if coefficients.status == "unfinished":
         caption += ", not converged"
@@ -116,7 +120,7 @@ def _choose_ticks(axis: Axis, *, is_ratio: bool) -> dict[float, str]:
     if not is_ratio:
         labels = label_ticks(ticks(*axis, wanted=7))
         wanted = {value: labels[value] for value in sorted(labels, key=abs)}
-    elif axis.high - axis.low > log(6):
+    elif axis.high - axis.low > log(3):
         wanted = {log(ratio): f"{ratio:g}" for ratio in ROUND_RATIOS}
     else:
         labels = label_ticks(ticks(exp(axis.low), exp(axis.high), wanted=7))

@@ -49,7 +49,7 @@ def build_for_run(facts: RunFacts) -> Markup | None:
     limitations = [*_list_limits(facts.data, verdict), *list_caveats(facts.conditions)]
     if facts.coefficients is not None:
         if facts.coefficients.warnings:
-            limitations.insert(0, "Its coefficients have warnings, at the top of this page.")
+            limitations.insert(0, "Its table of coefficients has warnings.")
         limitations.append("A coefficient shows an association, and not a cause.")
     return _build(
         _describe_model(facts.spec, facts.row.model_version, "federated learning"),
@@ -71,7 +71,7 @@ def build_for_training(facts: TrainingFacts) -> Markup | None:
     return _build(
         _describe_model(facts.spec, facts.manifest.version, "central training"),
         _count_examples(facts.data),
-        " ".join(_describe_clients(facts.data)),
+        " ".join(_describe_clients(facts.data, facts.spec)),
         scores,
         f"All examples were in one place. {NO_EPSILON}",
         [*_list_limits(facts.data, facts.verdict)],
@@ -141,13 +141,13 @@ def _list_population(facts: RunFacts) -> Iterator[str]:
         yield f"{counted(len(facts.participation), 'client was', 'clients were')} drawn."
     else:
         if run_input.functions:
-            yield from _describe_clients(facts.data)
+            yield from _describe_clients(facts.data, facts.spec)
         trained = sum(one.accepted > 0 for one in facts.participation.values())
         if run_input.devices or trained != len(facts.data.clients):
             yield f"{counted(trained, 'client has', 'clients have')} trained it."
 
 
-def _describe_clients(data: DataIndex) -> Iterator[str]:
+def _describe_clients(data: DataIndex, spec: TaskSpec) -> Iterator[str]:
     """Yield the number and the usual size of the imported clients, and the shares of their classes."""
     if not (sizes := [client.num_examples for client in data.clients]):
         return
@@ -155,7 +155,7 @@ def _describe_clients(data: DataIndex) -> Iterator[str]:
     size = f", with a median of {counted(round(median(sizes)), 'training example')}" if has_sizes else ""
     yield f"{counted(len(sizes), 'client')}{size}."
     counts = data.examples_per_label
-    labels = () if data.encoding is None or data.encoding.kind is not None else data.encoding.labels
+    labels = () if data.encoding is None or spec.kind != "classification" else data.encoding.labels
     # The other shares would reveal the size of a small group.
     if 1 < len(counts) == len(labels) <= MAX_CLASSES and min(counts) >= limits.MIN_GROUP:
         shares = (

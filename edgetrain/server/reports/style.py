@@ -93,7 +93,7 @@ background:var(--band)}
 ul.note{padding-left:1.2rem;max-width:52rem}.unseen{position:absolute;clip-path:inset(50%)}
 .forest table{width:100%}.forest tbody :is(th,td){vertical-align:middle}.forest small{color:var(--soft)}
 .forest tbody th{overflow-wrap:anywhere;min-width:8rem}.forest tfoot td{height:1.6rem}
-.forest tr>:nth-child(2){position:relative;width:32%;min-width:15rem}
+.forest tr>:nth-child(2){position:relative;width:26%;min-width:15rem}
 .forest :is(th,td)>svg{position:absolute;inset:0;width:100%;height:100%}.forest svg{overflow:visible}
 .forest text{text-anchor:middle;font-weight:400}.forest :is(circle,path){fill:var(--l0)}.no-effect{stroke:var(--soft)}
 .forest :is(.interval,circle){stroke:var(--l0);stroke-width:2}.forest .unsure{fill:var(--card)}

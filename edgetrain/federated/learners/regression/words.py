@@ -26,7 +26,6 @@ MIN_ALARMING_GAPS: Final = 0.1
 MIN_OVERDISPERSION: Final = 1.2
 #: Sandwich estimates from fewer sources tend to be too small.
 MIN_SOURCES: Final = 30
-IN_FILE: Final = "in `Regression(...)` in the task's file"
 
 
 class Caution(NamedTuple):
@@ -104,8 +103,8 @@ class Words:
         if self._has_many_gaps():
             yield Caution(
                 f"{format_percent(self._share_left_out(), 0)} of the rows left out for gaps",
-                f"{self._count_left_out()} The other rows may not be typical. To fit more, leave such a column out "
-                f'(`--ignore-column`), or set `gaps="mark"` {IN_FILE}.',
+                f"{self._count_left_out()} The other rows may not be typical. To fit more, remove such a column "
+                'from the task\'s file, or set `gaps="mark"` there.',
             )
         # Pearson's statistic over its degrees of freedom has a deviation of about the root of 2 / rows.
         usual = max(MIN_OVERDISPERSION, 1 + 3 * sqrt(2 / max(summary.rows, 1)))
@@ -113,7 +112,7 @@ class Words:
             yield Caution(
                 "overdispersed: errors too small",
                 f"The counts are overdispersed: they vary {plain(summary.dispersion, 2)} times as much as Poisson's "
-                f"distribution allows, so the intervals are too narrow. Set `robust=True` {IN_FILE}.",
+                f"distribution allows, so the intervals are too narrow. Set `robust=True` in the task's file.",
             )
         if summary.is_robust and 0 < summary.sources < min(MIN_SOURCES, summary.rows):
             yield Caution(
@@ -172,7 +171,7 @@ class Words:
             if one.why == "collinear"
         ]
         if collinear:
-            yield f"Left out as collinear: {listed(collinear)}. The terms in brackets include its effect."
+            yield f"Left out as collinear: {listed(collinear)}. Such a term's effect is part of those in brackets."
 
     def _explain_gaps(self) -> Iterator[str]:
         if self._settings.gaps == "mark" and self._fit.gaps.any():
@@ -202,13 +201,15 @@ class Words:
     def _list_gaps(self) -> str:
         """List the columns with gaps, the one with most first. The parts of a date all have the same."""
         gaps = {one.column: int(size) for one, size in zip(self._design.features, self._fit.gaps, strict=True) if size}
+        if len(gaps) == 1 and self._settings.gaps == "drop":  # its count is that of the rows
+            return next(iter(gaps))
         ranked = sorted(gaps.items(), key=lambda entry: -entry[1])
         return listed([f"{name} ({'a few' if size == HIDDEN else f'{size:,}'})" for name, size in ranked])
 
     def _explain_errors(self) -> str:
         summary = self._summary
         if not summary.is_robust:
-            errors = "The errors assume that no source, such as a person, has several rows (else see `--sources`)"
+            errors = "The errors assume independent rows. If a person has several, name the ids with `--sources COLUMN`"
         elif summary.sources < summary.rows:
             errors = f"Rows repeat a source, so the errors are robust, clustered by {int(summary.sources):,} sources"
         else:
