@@ -30,6 +30,7 @@ from edgetrain.sdk.wording.boundary import word_for_python
 COLUMNS: Final = tuple(field.name for field in fields(Coefficient))
 
 
+@word_for_python()
 class CoefficientTable(Sequence[Coefficient]):
     """A regression's terms with an estimate. Print it, look a term up as in `table["age"].ratio`, or use `to_frame`.
 
