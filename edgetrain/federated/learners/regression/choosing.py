@@ -12,7 +12,7 @@ from edgetrain.common.array_types import Array, Float64
 from edgetrain.federated.learners.linear.algebra import sweep
 from edgetrain.federated.learners.regression.design import Design
 from edgetrain.federated.learners.regression.fit import HIDDEN, PARTNERS, State
-from edgetrain.federated.learners.regression.totals import Totals
+from edgetrain.federated.learners.regression.totals import Totals, count_unusual
 
 #: A term is collinear if the earlier ones leave less than this share of its variance. Inputs have seven digits, so
 #: an exact relation between decimal numbers leaves about 10^-14, times the square of their mean over their deviation.
@@ -31,9 +31,8 @@ def hide_small(counts: Float64, min_group: int) -> Array:
 
 def choose_by_counts(design: Design, totals: Totals, min_group: int) -> Array:
     """Return each term's state as far as the counts decide it. A category's first large level is its reference."""
-    # A number rests on the rows in which it is not the usual one. Each of the two counts is a lower bound for these:
-    # the first fails if the task's mean is far off, and the second if clients differ only from each other.
-    varying = np.maximum(np.minimum(totals.above, totals.below), totals.unusual)
+    # A number rests on the rows in which it is not the usual one.
+    varying = count_unusual(totals.bits)[design.feature]
     # The mark of a number's gaps also needs enough rows with a value.
     marked = np.minimum(totals.values, totals.used - totals.values)
     rows = np.select([design.is_number, design.is_level], [varying, totals.values], marked)

@@ -22,7 +22,7 @@ from edgetrain.federated.learners.regression.design import Design
 from edgetrain.federated.learners.regression.fit import HIDDEN, Fit, State, Status
 from edgetrain.federated.learners.regression.likelihoods import Family, differentiate, sum_influences
 from edgetrain.federated.learners.regression.newton import Newton, Progress, Search
-from edgetrain.federated.learners.regression.totals import MAX_SUM, Totals
+from edgetrain.federated.learners.regression.totals import MAX_SUM, Totals, count_bits
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.forest import Forest, read_tensors
@@ -35,8 +35,19 @@ MAX_LABEL: Final = 1e12
 #: The `WORK` tensors, each with its type and a letter for each axis: terms (D), scores (K) and figures (S).
 LAYOUT: Final = {"weights": ("float64", "DK"), "previous": ("float64", "DK"), "progress": ("float64", "S")}
 #: The fields of `Totals` that do not depend on the model, and so are cached with a client's terms.
-COUNTS: Final = ("rows", "used", "sources", "weight", "weighted", "label", "classes", "gaps")
-TERM_COUNTS: Final = ("values", "squares", "above", "below", "unusual")
+COUNTS: Final = (
+    "rows",
+    "used",
+    "sources",
+    "weight",
+    "weighted",
+    "label",
+    "classes",
+    "gaps",
+    "values",
+    "squares",
+    "bits",
+)
 
 
 class RegressionLearner(ForestLearner):
@@ -61,7 +72,7 @@ class RegressionLearner(ForestLearner):
                 "leave columns out, or use trees"
             )
         self._sizes = max(self.objective.labels, 2), len(self.features), terms, scores
-        self.sums = Totals.count_sums(*self._sizes)
+        self.sums = len(Totals.make_zeros(*self._sizes).to_sums())
 
     def make_initial_model(self) -> dict[str, Array]:
         """Return the model whose scores are 0, and which has no estimate."""
@@ -84,7 +95,7 @@ class RegressionLearner(ForestLearner):
         if not batch.cache:
             batch.cache.update(self._prepare(batch))
         rows = batch.cache
-        totals = replace(Totals.make_zeros(*self._sizes), **{name: rows[name] for name in (*COUNTS, *TERM_COUNTS)})
+        totals = replace(Totals.make_zeros(*self._sizes), **{name: rows[name] for name in COUNTS})
         if step.round == 1 or not totals.used:
             return BatchSums(totals.to_sums())
         fit = self.read_fit(model)
@@ -120,8 +131,8 @@ class RegressionLearner(ForestLearner):
             classes = y.astype(np.intp)
         else:
             classes = ~np.signbit(y) if self.family == "cox" else y != 0
-        terms = self.design.compute_terms(values[rows])
-        middle = len(rows) // 2
+        values = values[rows]
+        terms = self.design.compute_terms(values)
         counts = (
             np.count_nonzero(counted > 0),
             len(rows),
@@ -134,11 +145,9 @@ class RegressionLearner(ForestLearner):
             gaps.sum(0),
             terms.sum(1),
             np.einsum("tr,tr->t", terms, terms),
-            np.count_nonzero(terms > 0, 1),
-            np.count_nonzero(terms < 0, 1),
-            [len(one) and np.count_nonzero(one != np.partition(one, middle)[middle]) for one in terms],
+            count_bits(values),
         )
-        named = {name: np.asarray(one, np.float64) for name, one in zip((*COUNTS, *TERM_COUNTS), counts, strict=True)}
+        named = {name: np.asarray(one, np.float64) for name, one in zip(COUNTS, counts, strict=True)}
         return named | {"terms": terms, "y": y, "counted": counted[rows], "starts": starts}
 
     def _check_labels(self, y: Float64) -> None:
@@ -184,8 +193,8 @@ class RegressionLearner(ForestLearner):
                 'out, or set `gaps="mark"` in the task\'s file'
             )
         raise DataInvalid(
-            f"round {step.round} has too few rows for a regression: expected at least {least} {needed}, "
-            f"{least} different sources, and {least} rows more than coefficients; {remedy}"
+            f"round {step.round} has too few rows for a regression: expected at least {2 * least}, and {least} more "
+            f"than coefficients, with {least} {needed} and {least} different sources; {remedy}"
         )
 
     def _read_search(self, model: Model) -> Search:

@@ -131,7 +131,9 @@ class Newton:
         if self.family == "logistic":
             rows = float(sum_in_order(np.maximum(classes, 0).astype(np.float64)))
             is_enough = np.count_nonzero(classes > 0) > 1
-        is_enough = is_enough and min(totals.sources, rows) >= max(step.min_group, 2) and totals.weight > 0
+        # Every term divides the rows into at least two groups.
+        is_enough = is_enough and rows >= 2 * step.min_group and totals.sources >= max(step.min_group, 2)
+        is_enough = is_enough and totals.weight > 0
         summary = Summary(
             status=Status.UNFINISHED if is_enough else Status.TOO_FEW,
             rounds=step.round,

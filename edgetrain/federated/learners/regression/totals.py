@@ -10,13 +10,16 @@ from typing import Final, Self
 
 import numpy as np
 
-from edgetrain.common.array_types import Float64, Int64
+from edgetrain.common.array_types import Float32, Float64, Int64
 from edgetrain.federated.learners.linear.products import read_sums, split_sums
 
 #: The integers for one sum. They hold numbers up to 10^32, in steps of 10^-32, so no round has to find their scale.
 LIMBS: Final = 6
 #: The largest magnitude of a client's sum.
 MAX_SUM: Final = 1e31
+#: The bits of a float32, and those of each byte's value.
+BITS: Final = 32
+BITS_OF_BYTES: Final = np.unpackbits(np.arange(256, dtype=np.uint8)[:, None], 1, bitorder="little")
 
 
 @dataclass
@@ -35,8 +38,7 @@ class Totals:
         classes: the rows of each class. For other labels: those without and with an event, or with 0 and other numbers.
         gaps: [features], the gaps of each.
         values: [terms], the sum of each term. `squares` is that of its squares.
-        above: [terms], the rows in which it is positive. `below` counts those in which it is negative.
-        unusual: [terms], the rows in which it differs from its client's median.
+        bits: [features * (1 + `BITS`)], see `count_bits`.
         influences: see `sum_influences`. It is 0 unless the errors are robust.
     """
 
@@ -53,9 +55,7 @@ class Totals:
     gaps: Float64
     values: Float64
     squares: Float64
-    above: Float64
-    below: Float64
-    unusual: Float64
+    bits: Float64
     gradient: Float64
     information: Float64
     influences: Float64
@@ -64,14 +64,8 @@ class Totals:
     def make_zeros(cls, classes: int, features: int, terms: int, scores: int) -> Self:
         """Return the totals of no rows."""
         size = terms * scores
-        shapes = [(classes,), (features,), *[(terms,)] * 5, (size,), (size, size), (size, size)]
+        shapes = [classes, features, terms, terms, features * (1 + BITS), size, (size, size), (size, size)]
         return cls(*[0.0] * 9, *map(np.zeros, shapes))  # type: ignore[arg-type]
-
-    @staticmethod
-    def count_sums(classes: int, features: int, terms: int, scores: int) -> int:
-        """Return the length of `to_sums`."""
-        size = terms * scores
-        return LIMBS * (9 + classes + features + 5 * terms + size + size * (size + 1))
 
     def to_sums(self) -> Int64:
         """Return the totals as integers that can be masked and added. None may exceed `MAX_SUM`."""
@@ -94,3 +88,24 @@ class Totals:
             else:
                 setattr(self, field.name, part if shape else float(part[0]))
         return self
+
+
+def count_bits(values: Float32) -> Float64:
+    """Return for each feature of `values` [rows, features] its rows without a gap, and those with each bit set."""
+    counts = np.zeros((values.shape[1], 1 + BITS))
+    for row, column in zip(counts, values.T, strict=True):
+        # Adding 0 turns -0 into 0.
+        numbers = (column[~np.isnan(column)] + np.float32(0)).astype("<f4", copy=False)
+        by_byte = [np.bincount(one, minlength=256) for one in numbers.view(np.uint8).reshape(-1, 4).T]
+        row[0] = len(numbers)
+        row[1:] = (np.array(by_byte) @ BITS_OF_BYTES).ravel()
+    return counts.ravel()
+
+
+def count_unusual(bits: Float64) -> Float64:
+    """Return for each feature a lower bound of the rows without its most common value, from a total of `count_bits`.
+
+    These rows include all that have the rarer value of any one bit. For a column with two values, the bound is exact.
+    """
+    rows, ones = np.hsplit(bits.reshape(-1, 1 + BITS), [1])
+    return np.asarray(np.minimum(ones, rows - ones).max(1))
