@@ -1,14 +1,21 @@
-"""Fit regressions by calling the learner's two sides."""
+"""Fit regressions by calling the learner's two sides, and compare them with those of statsmodels.
 
+`regression_results.tsv` has the results of statsmodels 0.15 on the pooled rows of `make_patients`. Its Cox model has no
+weights and treats ties in robust errors otherwise, so those two come from numerical derivatives of Efron's likelihood.
+"""
+
+import csv
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
+import pandas as pd
 
 from edgetrain import Regression
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.learners.base import Batch, Model, Step
-from edgetrain.federated.learners.registry import add_learner
+from edgetrain.federated.learners.registry import add_learner, create_learner
 from edgetrain.federated.learners.regression.fit import Fit, State
 from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform
@@ -26,6 +33,14 @@ FAMILIES: dict[str, tuple[str, int, dict[str, Any]]] = {
     "poisson": ("regression", 1, {"counts": True}),
     "cox": ("survival", 1, {}),
 }
+VISITS: dict[str, Any] = {"label_column": "outcome"}
+with Path(__file__).with_name("regression_results.tsv").open() as file:
+    EXPECTED = {(family, rows, figure): values for family, rows, figure, values in csv.reader(file, delimiter="\t")}
+
+
+def read_expected(family: str, rows: str = "plain") -> np.ndarray:
+    """Return the estimates and the standard errors for `plain` rows, or with their `sources` or `weights`."""
+    return np.array([EXPECTED[family, rows, figure].split() for figure in ("estimates", "errors")], float)
 
 
 class Rows(NamedTuple):
@@ -67,6 +82,20 @@ def make_patients(family: str, rows: int = 900) -> Rows:
         "cox": np.where(censoring < 0.3, -time, time),
     }[family]
     return Rows(x, y * 1.0, np.ceil(weights * 4) / 2, source, source % 3)
+
+
+def make_visits(family: str) -> dict[str, pd.DataFrame]:
+    """Return the rows of `make_patients` as each client's table, with a `patient_id`."""
+    rows = make_patients(family)
+    columns = {"age": rows.x[:, 0], "dose": rows.x[:, 2], "ward": np.array([*"abc"])[rows.x[:, 4:].argmax(1)]}
+    table = pd.DataFrame({"patient_id": rows.source, **columns, "outcome": rows.y})
+    return {f"c{client}": own for client, own in table.groupby(rows.client)}
+
+
+def read_results(result: Any) -> np.ndarray:
+    """Return the estimates and the standard errors of a run's result."""
+    learner = create_learner(result._spec)
+    return Fitted(learner, result.weights, learner.read_fit(result.weights)).get_results()
 
 
 def make_regression_spec(family: str, columns: Columns | int = PATIENTS, **settings: Any) -> TaskSpec:

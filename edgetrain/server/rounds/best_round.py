@@ -93,6 +93,17 @@ def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
         )
 
 
+def check_unconverged(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
+    """Raise `InvalidRunInput` if a regression that has succeeded is given more rounds after it has converged."""
+    if not run.is_regression or row.status != "SUCCEEDED":
+        return
+    if read_record(runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound).has_converged:
+        raise InvalidRunInput(
+            f"rounds: the regression of run {run.run_id!r} has converged in round {row.rounds_done}, "
+            "so it takes no more rounds: start a new run for new data"
+        )
+
+
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:
     """Return the round that the run publishes if it ends after round `last`, with the thresholds of that last one."""
     if (decline := read_decline(runs, run, last)) is not None:

@@ -39,7 +39,7 @@ from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.ids import parse_execution_number, run_id_from
 from edgetrain.models.evaluation.verdicts import read_published_result
-from edgetrain.server.rounds.best_round import check_patience_left
+from edgetrain.server.rounds.best_round import check_patience_left, check_unconverged
 from edgetrain.server.rounds.budget import can_afford_round
 from edgetrain.server.rounds.deleted_inputs import check_not_deleted
 from edgetrain.server.rounds.mask_seeds import choose_run_masks
@@ -97,6 +97,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     if not _is_complete(row, run_input.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         check_patience_left(stores.runs, record, row)
+        check_unconverged(stores.runs, record, row)
         require_privacy(stores, record.input)
         check_resumed_masks(record, given)
     row = stores.state_table.change_run(

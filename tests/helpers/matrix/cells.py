@@ -4,7 +4,7 @@ from dataclasses import astuple, dataclass
 from itertools import product
 from typing import get_args
 
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import Regression, Trees
 from edgetrain.contracts.rounds import ClientKind
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS
 from edgetrain.datasets.option_fields import Learned
@@ -16,7 +16,11 @@ from edgetrain.tasks.registry import get_task
 NETWORK = "network"
 KERAS = "keras"
 TRAINER = "trainer"
-_WITHOUT_BACKBONES = {"tables": [NETWORK, Trees.name], "arrays": [KERAS, TRAINER], "logs": [*DESCRIPTIONS]}
+_WITHOUT_BACKBONES = {
+    "tables": [NETWORK, Trees.name, Regression.name],
+    "arrays": [KERAS, TRAINER],
+    "logs": [*DESCRIPTIONS],
+}
 #: Each kind of input with its models. Forecasts and detectors are further uses of logs and images.
 MODELS = {
     **{kind.name: _WITHOUT_BACKBONES.get(kind.name) or list_networks(kind.name) for kind in KINDS},

@@ -36,7 +36,7 @@ def choose_training(cell: Cell) -> str:
     if cell.protection == "client_noise":
         # Adam spreads a clipped update over all weights, where the noise drowns it.
         return "--rounds 4 --optimizer sgd --learning-rate 0.01" if is_deep(cell) else "--rounds 4"
-    return {"linear": "", "whisper": "", "trees": "--rounds 3"}.get(cell.model, "--rounds 2")
+    return {"linear": "", "whisper": "", "regression": "", "trees": "--rounds 3"}.get(cell.model, "--rounds 2")
 
 
 def choose_detector_training(cell: Cell) -> str:

@@ -53,8 +53,8 @@ REFUSALS = (
         {"--secure-aggregation": {"protection": "masks"}},
     ),
     Refusal(
-        {"model": ("trees",), "protection": NOISE},
-        "The sums of trees get no noise. Train a network.",
+        {"model": ("trees", "regression"), "protection": NOISE},
+        "The sums of trees and regressions get no noise. Train a network.",
         {"train a network": {"model": NETWORK, "protection": "example_noise"}},
     ),
     Refusal(

@@ -51,6 +51,7 @@ TABLE = ("text/csv", f"balance,debt,job,remark\n{ROW},{CALLERS_WORD},{CALLERS_WO
 CASES = {
     # Each of four rounds refines the grid. Beside text it is too coarse to reach single values.
     "planted-table": Case(planted.write_table, "csv", {"test_last": True}, "trees", TABLE, rounds=4, download="onnx"),
+    "planted-regression": Case(planted.write_table, "csv", {"test_last": True}, "regression", TABLE, rounds=4),
     "planted-text": Case(
         planted.write_table, "csv", {"test_last": True, "text_column": "remark"}, "trees", TABLE, rounds=2
     ),

@@ -1,4 +1,4 @@
-"""Trees from Lambda clients have the bytes of a simulation that divides the same rows differently."""
+"""A learner's model from Lambda clients is that of a simulation, and can be verified."""
 
 import numpy as np
 import pandas as pd
@@ -7,9 +7,11 @@ import pytest
 import edgetrain
 from edgetrain import keys
 from edgetrain.common.reporter import SILENT
+from edgetrain.errors import InvalidRunInput
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.regressions import VISITS, make_visits, read_expected, read_results
 
 RNG = np.random.default_rng(0)
 ROWS = pd.DataFrame({"size": RNG.normal(50, 10, 400), "soil": RNG.choice(["clay", "loam", "sand"], 400)})
@@ -62,3 +64,23 @@ def test_trees_do_not_depend_on_clients_masks_or_interruptions(player, tmp_path,
 
     findings = verify_run(Tampered(), player.federation.models, run_id).findings
     assert [(one.round, one.key) for one in findings] == [(2, key)]
+
+
+def test_a_masked_regression_on_all_rows_converges_to_the_simulations_estimates(player, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    data = make_visits("logistic")
+    simulated = edgetrain.simulate("visits", model="regression", data=data, test_share=0, progress=False, **VISITS)
+    deployment = Deployment(lambda: player.cloud.connection, SILENT)
+    deployment.import_data("visits.py", data=data, test_share=0)
+    with player.held(3, tmp_path) as wait_until_held:
+        run = deployment.federate("visits", secure_aggregation=True, rounds_per_execution=3)
+        wait_until_held()
+        assert run.stop()
+    masked = run.resume().wait()
+
+    assert len(masked.run.rounds) == len(simulated.run.rounds) < masked.run.input.rounds
+    np.testing.assert_allclose(read_results(masked), read_expected("logistic", "sources"), rtol=1e-6)
+    assert all(one.recomputed for one in deployment.verify(masked.run.run_id).rounds)
+    np.testing.assert_allclose(masked.predict(data["c0"]).values, simulated.predict(data["c0"]).values, rtol=1e-6)
+    with pytest.raises(InvalidRunInput, match="has converged"):
+        deployment.federate("visits", run_id=masked.run.run_id, rounds=60).wait()

@@ -41,6 +41,9 @@ SOUNDS = partial(planted.write_classes, planted.encode_sound, "wav")
 CASES = {
     "network": Case("tables", planted.write_table, {}, TABLE_NETWORK),
     "trees": Case("tables", planted.write_table, {}, TREES, formats=("onnx",), learner="trees"),
+    "regression": Case(
+        "tables", planted.write_table, {}, {"model": "regression"}, formats=("onnx",), learner="regression"
+    ),
     "text": Case("tables", planted.write_table, {"text_column": "remark"}, NETWORK, formats=("keras",)),
     "personal-network": Case("tables", planted.write_own_rule, {}, {**TABLE_NETWORK, "personal": True}, formats=()),
     "personal-trees": Case(

@@ -1,12 +1,6 @@
-"""The learner of regressions gives the results of statistical packages, and says why a term has none.
+"""The learner of regressions gives the results of statistical packages, and says why a term has none."""
 
-`regression_results.tsv` has the results of statsmodels 0.15 on the pooled rows of `make_patients`. Its Cox model has no
-weights and treats ties in robust errors otherwise, so those two come from numerical derivatives of Efron's likelihood.
-"""
-
-import csv
 from dataclasses import replace
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -20,16 +14,18 @@ from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number, Text
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from tests.helpers.boosting import make_batch, make_spec
-from tests.helpers.regressions import FAMILIES, PATIENTS, fit_regression, make_patients, make_regression_spec
+from tests.helpers.regressions import (
+    EXPECTED,
+    FAMILIES,
+    PATIENTS,
+    fit_regression,
+    make_patients,
+    make_regression_spec,
+    read_expected,
+)
 
-with Path(__file__).with_name("regression_results.tsv").open() as file:
-    EXPECTED = {(family, rows, figure): values for family, rows, figure, values in csv.reader(file, delimiter="\t")}
 CASES = [(family, rows) for family, rows, figure in EXPECTED if figure == "errors"]
 WITH_EXTRA = Columns(*PATIENTS.columns, Number("extra"))
-
-
-def read_expected(family, rows="plain"):
-    return np.array([EXPECTED[family, rows, figure].split() for figure in ("estimates", "errors")], float)
 
 
 def fit_with_extra(family, make_column, change_labels=lambda rows, extra: rows.y):
