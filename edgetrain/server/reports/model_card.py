@@ -6,7 +6,7 @@ to be redacted first (`history/redaction.py`). Those of a private run then have 
 
 from collections.abc import Iterator, Mapping, Sequence
 from statistics import median
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from edgetrain import limits
 from edgetrain.common.text.figures import counted, format_percent, name_metric
@@ -20,7 +20,9 @@ from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element, facts_list, mark_code
 from edgetrain.server.reports.sections import name_test_data, section
-from edgetrain.server.reports.trainings.facts import TrainingFacts
+
+if TYPE_CHECKING:
+    from edgetrain.server.reports.trainings.facts import TrainingFacts
 
 TITLE: Final = "Model card"
 #: The most classes whose shares are listed.
@@ -61,7 +63,7 @@ def build_for_run(facts: RunFacts) -> Markup | None:
     )
 
 
-def build_for_training(facts: TrainingFacts) -> Markup | None:
+def build_for_training(facts: "TrainingFacts") -> Markup | None:
     """Build the card of a central training, or return None if it has published no model."""
     if facts.spec is None or facts.manifest is None:
         return None
