@@ -72,8 +72,9 @@ def test_a_masked_regression_on_all_rows_converges_to_the_simulations_estimates(
     simulated = edgetrain.simulate("visits", model="regression", data=data, test_share=0, progress=False, **VISITS)
     deployment = Deployment(lambda: player.cloud.connection, SILENT)
     deployment.import_data("visits.py", data=data, test_share=0)
+    given = {"secure_aggregation": True, "rounds_per_execution": 3}
     with player.held(3, tmp_path) as wait_until_held:
-        run = deployment.federate("visits", secure_aggregation=True, rounds_per_execution=3)
+        run = deployment.federate("visits", **given)
         wait_until_held()
         assert run.stop()
     masked = run.resume().wait()
@@ -83,4 +84,4 @@ def test_a_masked_regression_on_all_rows_converges_to_the_simulations_estimates(
     assert all(one.recomputed for one in deployment.verify(masked.run.run_id).rounds)
     np.testing.assert_allclose(masked.predict(data["c0"]).values, simulated.predict(data["c0"]).values, rtol=1e-6)
     with pytest.raises(InvalidRunInput, match="has converged"):
-        deployment.federate("visits", run_id=masked.run.run_id, rounds=60).wait()
+        deployment.federate("visits", run_id=masked.run.run_id, rounds=60, **given).wait()

@@ -8,6 +8,7 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, UsageError
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from tests.helpers.fakes.workers import without_workers
 from tests.helpers.regressions import VISITS, make_patients, make_visits, read_expected, read_results
 
@@ -113,9 +114,12 @@ def test_the_onnx_file_answers_as_the_model(family):
     result = simulate(data)
     result.save("saved", format="onnx")
     rows = data["c0"].drop(columns="outcome")
-    np.testing.assert_allclose(
-        edgetrain.predict("saved/model.onnx", rows).values, result.predict(rows).values, rtol=1e-4
-    )
+    session = load_onnx_runtime().InferenceSession("saved/model.onnx")
+    kinds = {"tensor(string)": object, "tensor(float)": np.float32, "tensor(double)": np.float64}
+    inputs = {one.name: rows[one.name].to_numpy(kinds[one.type]) for one in session.get_inputs()}
+    inputs = {one.name: inputs[one.name].reshape(-1, *one.shape[1:]) for one in session.get_inputs()}
+    (output,) = session.run(["probabilities"] if family == "classes" else None, inputs)
+    np.testing.assert_allclose(output.ravel(), result.predict(rows).values.ravel(), rtol=1e-4)
 
 
 @pytest.mark.parametrize(
