@@ -152,6 +152,7 @@ from edgetrain.contracts.sites.at_operator import WAKE_PREFIX as WAKE_PREFIX
 from edgetrain.contracts.sites.at_operator import Alone as Alone
 from edgetrain.contracts.sites.at_operator import Invitation as Invitation
 from edgetrain.contracts.sites.at_operator import InvitedTask as InvitedTask
+from edgetrain.contracts.sites.at_operator import SharedModel as SharedModel
 from edgetrain.contracts.sites.at_operator import SiteAnswer as SiteAnswer
 from edgetrain.contracts.sites.at_operator import SiteJob as SiteJob
 from edgetrain.contracts.sites.at_operator import SiteRow as SiteRow

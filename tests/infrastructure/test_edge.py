@@ -51,6 +51,7 @@ ROUTES = {
     "AddDeviceReport": ("POST /device/reports", 200, 400),
     "AddDeviceFeedback": ("POST /device/feedback", 200, 400),
     "GetSiteWork": ("GET /device/site/work", 200, 400),
+    "GetSiteModel": ("GET /device/site/model", 100, 200),
     "GetSiteProgram": ("GET /device/site/program", 200, 400),
     "AddSiteAnswer": ("POST /device/site/answers", 200, 400),
     "DeclareSite": ("POST /device/site/declaration", 100, 200),
@@ -94,7 +95,15 @@ PUBLIC = {"GetOpenapi", "EnrolDevice"}
 #: Suffix of a route that calls the same function as the route for people.
 BY_DEVICE = "ByDevice"
 DEVICES = {"GetDeviceModel", "AddDeviceReport", "AddDeviceFeedback", *(route for route in ROUTES if BY_DEVICE in route)}
-DEVICES |= {"AddEvaluation", "GetSiteWork", "GetSiteProgram", "AddSiteAnswer", "DeclareSite", "RemoveSite"}
+DEVICES |= {
+    "AddEvaluation",
+    "GetSiteWork",
+    "GetSiteProgram",
+    "GetSiteModel",
+    "AddSiteAnswer",
+    "DeclareSite",
+    "RemoveSite",
+}
 AUTHORISER = "AuthoriseDevice"
 #: Function -> its routes, without the twins for devices.
 SERVES = {
@@ -111,7 +120,7 @@ SERVES = {
     "RevokeFleet SuspendSite ResumeSite RevokeSite",
     "Rounds": "ListTasks GetNextTask AddHeartbeat AddUpdate AddEvaluation GetOutcome",
     "Devices": "GetDeviceModel AddDeviceReport AddDeviceFeedback",
-    "Sites": "GetSiteWork GetSiteProgram AddSiteAnswer DeclareSite RemoveSite",
+    "Sites": "GetSiteWork GetSiteProgram GetSiteModel AddSiteAnswer DeclareSite RemoveSite",
     "Public": "EnrolDevice GetOpenapi",
 }
 SERVED_BY = {route: function for function, routes in SERVES.items() for route in routes.split()}

@@ -45,7 +45,7 @@ REACHED_BY = {
     f"dynamodb:PutItem {TABLE} PRIVACY": "",
     # models
     f"s3:GetObject {RUNS}/runs/a/globals/00001.safetensors": "contribute device site",
-    f"s3:GetObject {MODELS}/models/a/000001/weights.safetensors": "detect runs release device",
+    f"s3:GetObject {MODELS}/models/a/000001/weights.safetensors": "detect runs release device site",
     f"s3:PutObject {MODELS}/models/a/000001/weights.safetensors": "",
     f"s3:PutObject {MODELS}/models/a/served.json": "",
     f"s3:PutObject {MODELS}/programs/a/current.json": "",

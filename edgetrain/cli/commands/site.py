@@ -75,7 +75,7 @@ def new(
     policy: Policy = POLICY,
     data_dir: Path | None,
 ) -> None:
-    """Write a policy for an invitation."""
+    """Write a policy for an invitation. If the site has joined, add the invitation's tasks to its policy."""
     from edgetrain.cli.site_budget import chosen_budget
     from edgetrain.clients.device.identity import is_on_this_machine
     from edgetrain.ids import is_id
@@ -88,6 +88,7 @@ def new(
     for task, _, place in (value.partition("=") for value in data):
         if named.setdefault(task, place) != place:
             raise UsageError(f"--data {task} is both {named[task]!r} and {place!r}: expected one place for each task")
+    has_joined = policy.exists()  # otherwise `new_site` refuses the file
     is_named = len(data) > 1 or all(place and is_id(task) for task, place in named.items())
     rules = new_site(
         invitation,
@@ -100,7 +101,7 @@ def new(
     # The next steps depend on where the site runs. A policy without an AWS account is for a server. Otherwise an API on
     # this machine means the embedded cloud, and any other means AWS.
     if not rules.account:
-        steps = "`edgetrain site join`, and `edgetrain site serve`"
+        steps = "and `edgetrain site join`" if has_joined else "`edgetrain site join`, and `edgetrain site serve`"
     elif is_on_this_machine(rules.api or ""):
         steps = "`edgetrain site deploy`, and `edgetrain site join`"
     else:
@@ -125,7 +126,7 @@ def check(
     data_dir: Path | None,
     as_json: bool,
 ) -> None:
-    """Read your data as the site would, and show what would leave. Nothing is sent."""
+    """Read your data as the site would, and show what would leave. No data are sent."""
     from edgetrain.cli.display.site_log import show_check
 
     checked = _site(policy, data_dir, site_stack).check(code=code or ())
@@ -145,7 +146,9 @@ def deploy(*, policy: Policy = POLICY, data_dir: Path | None) -> None:
 
 @group.command()
 def join(*, policy: Policy = POLICY, site_stack: SiteStackOption = None, data_dir: Path | None) -> None:
-    """Register the site with the operator. From then on, runs can use it within its policy."""
+    """Register the site with the operator. From then on, runs can use it within its policy.
+    Repeat it after you have changed the policy, such as its tasks.
+    """
     site = _site(policy, data_dir, site_stack)
     site.join()
     console.result(f"Site {site.policy.name} takes part in {', '.join(site.policy.tasks)}.")
@@ -362,7 +365,10 @@ def withdraw(
 
 @group.command()
 def model(
-    run: Annotated[str, typer.Argument(metavar="RUN", help="The id of a personalised run.", show_default=False)],
+    run: Annotated[
+        str | None,
+        typer.Argument(metavar="RUN", help="The run's id.", show_default="the last in which the site trained"),
+    ] = None,
     *,
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="The file to write.", show_default="RUN.safetensors")
@@ -377,16 +383,24 @@ def model(
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="For --save: the downloaded folder of the run's shared model. Trees do not need it.",
-            show_default=False,
+            help="For --save with the site's own network: a folder with the run's shared model.",
+            show_default="fetched from the operator",
+        ),
+    ] = None,
+    personal: Annotated[
+        bool | None,
+        typer.Option(
+            "--personal/--no-personal",
+            help="Save the site's own model of a personalised run, or the shared one.",
+            show_default="its own, if it has one",
         ),
     ] = None,
     policy: Policy = POLICY,
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
-    """Save this site's own model: its weights, or with --save all of it. It has never left the site."""
-    file = _site(policy, data_dir, site_stack).model(run, out, save=save, shared=shared)
+    """Save the model that this site has helped to train: its weights, or with --save all of it."""
+    file = _site(policy, data_dir, site_stack).model(run, out, save=save, shared=shared, personal=personal)
     # A pipe or a device may be standard output, where the message would end up among the model's bytes.
     if not is_stream(file):
         console.result(f"Wrote {file}.")

@@ -50,9 +50,17 @@ def invite(
     ] = None,
     deployment: "Deployment",
 ) -> None:
-    """Print an invitation as JSON. Send it to the site's owner like a password: it can be used once, within 14 days."""
+    """Print an invitation as JSON. Send it to the site's owner like a password: it can be used once, within 14 days.
+    A site that has joined is invited to a further task in the same way.
+    """
     invitation = deployment.sites.invite(name, task=task, account=account, server=server, epsilon=epsilon)
     console.emit(invitation)
+    if invitation.code is None:
+        console.note(
+            f"Site {name} has joined already. Its owner accepts with `edgetrain site new FILE --data PLACE`, "
+            f"in the folder of its policy, before {invitation.expires_at:%Y-%m-%d}."
+        )
+        return
     budget = "NUMBER" if epsilon is None else f"{epsilon:g}"
     console.note(
         f"The owner continues with `edgetrain site new FILE --data PLACE --epsilon {budget}` "
@@ -77,7 +85,7 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
                 row.account or "a server",
                 # `wake` names the function that wakes a site in an AWS account. A server has none.
                 row.wake and region_of(row.wake),
-                ", ".join(row.tasks),
+                _list_tasks(row),
                 _budget(row),
                 # `declared` is what the site has said that it requires of runs, if it has said so yet.
                 "unknown" if row.declared is None else row.declared.masks,
@@ -87,6 +95,12 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
             for row in listed.sites
         ]
         console.table(("name", "account", "region", "tasks", "epsilon spent", "masks", "joined", "left"), rows)
+
+
+def _list_tasks(row: "SiteRow") -> str:
+    """Return a site's tasks for the list, and mark those that only its owner or only the operator has chosen."""
+    offered = [task if row.is_member_of(task) else f"{task} (offered)" for task in row.tasks]
+    return ", ".join([*offered, *(f"{task} (invited)" for task in row.invited_tasks if task not in row.tasks)])
 
 
 def _budget(row: "SiteRow") -> str:

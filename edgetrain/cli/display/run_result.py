@@ -61,7 +61,9 @@ def show_result(document: "RunDocument | None", *, as_json: bool) -> None:
     has_trainer = document.trainer_settings is not None and "learner" not in document.trainer_settings
     # A roll-out is not suggested for a trainer's version, which needs the trainer's file, nor for a version whose
     # promotion was refused.
-    if document.input.devices and not has_trainer and (promotion is None or promotion.is_promoted):
+    if document.input.sites:
+        console.note(f"Each site's owner can save it with `edgetrain site model {document.run_id} --save DIR`.")
+    elif document.input.devices and not has_trainer and (promotion is None or promotion.is_promoted):
         console.note(f"Next: `edgetrain models rollout {model.task} {model.version}`")
 
 

@@ -43,6 +43,7 @@ from edgetrain.contracts import (
     EvaluationAnswer,
     Heartbeat,
     Identifier,
+    SharedModel,
     SiteAnswer,
     SiteDeclaration,
     SiteTicket,
@@ -305,6 +306,11 @@ class DeviceApi:
         query = urlencode({"task": task, "program": program})
         reply = _require_success(self._call("GET", f"/device/site/program?{query}", None, {}))
         return None if reply.status == 204 else self._read(TaskSpec, reply)
+
+    def fetch_shared_model(self, run_id: str) -> SharedModel:
+        """Return the version that the site has helped to train in a run. Raises as `model` does."""
+        reply = self._call("GET", f"/device/site/model?{urlencode({'run': run_id})}", None, {})
+        return self._read(SharedModel, _require_success(reply))
 
     def site_answer(self, answer: SiteAnswer, update: bytes | ByteSource = b"") -> None:
         """End the site's work, with the update that the answer offers.

@@ -45,6 +45,8 @@ UNSETTLED: Final = f"{INBOX}unsettled/"
 PARTS: Final = f"{INBOX}parts/"
 APPROVALS: Final = f"{CONTROL}programs/"
 PAUSED: Final = f"{CONTROL}paused"
+#: On a server: the SHA-256 of the policy with which the owner has last joined again. A running site then adopts it.
+JOINED_POLICY: Final = f"{CONTROL}policy"
 #: Records and wake-ups are named by this number minus their own, so that a listing begins with the newest.
 LAST_NUMBER: Final = 10**12 - 1
 

@@ -71,7 +71,7 @@ from edgetrain.contracts import (
     UpdateOffer,
 )
 from edgetrain.contracts.rounds import REFUSAL_CHARACTERS
-from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
+from edgetrain.errors import ApiRefused, DeviceRefused, SiteInvalid, WorkRefused, WorkUnknown
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import find_reason_to_decline
 from edgetrain.migrations.folders.sites import check_site_format
@@ -111,7 +111,7 @@ class Courier:
         """Do the step that a request names, and return the reply, which is empty for most steps.
 
         Besides `ask`, `send` and `fail` for an attempt, there are the steps of the owner's commands: `join` and `leave`
-        change the site's membership, and `program` fetches a program's description.
+        change the site's membership, `program` fetches a program's description, and `model` the URLs of a version.
 
         A transfer that is not done at the time `until` raises `TransferUnfinished`.
         """
@@ -127,6 +127,11 @@ class Courier:
         if request.step == "program":
             task, program = request.program or ("", "")
             return Asked(spec=self._call(policy, lambda api: api.describe_program(task, program)))
+        if request.step == "model":
+            try:
+                return Asked(model=self._call(policy, lambda api: api.fetch_shared_model(request.run_id or "")))
+            except ApiRefused as error:
+                raise SiteInvalid(str(error)) from error
         if request.step == "send":
             self.send(policy, request.attempt or "")
         elif request.step == "fail":

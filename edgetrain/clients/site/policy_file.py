@@ -1,7 +1,7 @@
 """Read and write a site owner's files: the operator's invitation, and the policy in `site.toml`.
 
 People edit the policy by hand, so validation errors are reworded to name the setting and what was expected.
-`first_policy` writes a commented policy from an invitation, for `site new`.
+`first_policy` writes a commented policy from an invitation, for `site new`, and `write_further_tasks` adds to one.
 
 A *site* is a data owner that trains in its own AWS account or on its own server. Its *policy* says what may run on the
 data and what may be sent (docs/site_policy.md). Settings are at three levels: the site's, a task's in `[tasks.NAME]`,
@@ -12,7 +12,7 @@ and those for reading its files in `[tasks.NAME.read]`. A task's `shares` list w
 import json
 import re
 import textwrap
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from difflib import get_close_matches
 from pathlib import Path
@@ -30,6 +30,7 @@ from edgetrain.common.x25519 import flaw_of
 from edgetrain.contracts import Contract, Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
 from edgetrain.contracts.privacy.peers import PEER_KEY_PATTERN
+from edgetrain.contracts.sites.policy import Share
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.ids import ID_PATTERN
@@ -130,6 +131,15 @@ def check_current(invitation: Invitation, now: datetime) -> None:
         raise SiteInvalid(f"the invitation has expired on {invitation.expires_at.date()}: {ASK_AGAIN}")
 
 
+def check_addressee(invitation: Invitation, policy: SitePolicy, file: Path) -> None:
+    """Raise `SiteInvalid` unless the invitation is for the site of the policy in `file`, and from its operator."""
+    for name in ("name", "account", "operator", "api"):
+        if (invited := getattr(invitation, name)) != (in_policy := getattr(policy, name)):
+            raise SiteInvalid(
+                f"{name} is {in_policy} in {file}, and {invited} in the invitation: use the invitation for this site"
+            )
+
+
 def check_epsilon(epsilon: object) -> None:
     """Raise `SiteInvalid` unless this is None, or a budget that a user may propose or choose."""
     is_number = isinstance(epsilon, int | float) and not isinstance(epsilon, bool)
@@ -160,8 +170,7 @@ def first_policy(
         sizes: the `declared_examples` of the tasks whose data could be counted.
     """
     # A budget would not cover exact metrics or statistics.
-    shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
-    defaults = TaskPolicy()
+    shares: tuple[Share, ...] = ("metrics", "statistics") if epsilon is None else ("noisy_metrics",)
     lines = [
         (
             "# What this site allows. All settings: docs/site_policy.md. "
@@ -182,36 +191,79 @@ def first_policy(
             else [f"max_example_epsilon = {epsilon!r}".removesuffix(".0")]
         ),
     ]
-    for name, task in invitation.tasks.items():
-        trainer = None if task.spec is None else task.spec.trainer
-        # A task's own code may read the files itself, and may make its own batches.
-        reads = trainer is not None and trainer.reads
-        has_own_order = trainer is not None and trainer.has_own_order
-        # A learner needs exact sums, which a privacy budget would not cover.
-        sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
-        lines += [
-            "",
-            f"[tasks.{name}]",
-            *_set(data=data[name], programs=[task.program] if task.program else []),
-            *_trainer(task, in_account=invitation.account is not None),
-            *_set(min_examples=defaults.min_examples),
-            *(() if epsilon is None else _declare_size((sizes or {}).get(name))),
-            *(OWN_ORDER if has_own_order else _set(min_steps=defaults.min_steps)),
-            *_comment(keeper_words(invitation.mask_keeper, invitation)),
-            *_set(mask_keeper=invitation.mask_keeper, min_sites=2, rounds_per_day=defaults.rounds_per_day),
-            (
-                "# Any of metrics, own_metrics, statistics and loss, which are exact; "
-                "and noisy_metrics, which the budget covers."
-            ),
-            *(_comment(SUMS) if sums else ()),
-            # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
-            *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
-            *_set(min_group=defaults.min_group),
-            "",
-            f"[tasks.{name}.read]",
-            *_set(test_share=defaults.read.test_share),
-            OWN_READING if reads else PERSONS,
-        ]
+    rules = TaskPolicy(mask_keeper=invitation.mask_keeper, min_sites=2, shares=shares)
+    for name in invitation.tasks:
+        size = () if epsilon is None else _declare_size((sizes or {}).get(name))
+        lines += _write_task(invitation, name, data[name], rules, size, has_budget=epsilon is not None)
+    return _join_lines(lines)
+
+
+def write_further_tasks(
+    policy: SitePolicy, invitation: Invitation, invitation_file: str, data: Mapping[str, str], sizes: Mapping[str, int]
+) -> str:
+    """Return the text that adds the tasks in `data` to a policy. The arguments are those of `first_policy`.
+
+    A further task has a first task's settings, unless the owner has made the present tasks stricter.
+    """
+    present = policy.tasks.values()
+    usual = TaskPolicy(min_sites=2)
+    has_budget = policy.max_example_epsilon is not None or policy.max_epsilon is not None
+    usual_shares: tuple[Share, ...] = ("noisy_metrics",) if has_budget else ("metrics", "statistics")
+    rules = TaskPolicy(
+        invitation=invitation_file,
+        min_examples=max(task.min_examples for task in (usual, *present)),
+        min_steps=max(task.min_steps for task in (usual, *present)),
+        min_sites=max(task.min_sites for task in (usual, *present)),
+        min_group=max(task.min_group for task in (usual, *present)),
+        rounds_per_day=min(task.rounds_per_day for task in (usual, *present)),
+        # An invitation must not replace the keeper whose key the owner has checked.
+        mask_keeper=next((task.mask_keeper for task in present if task.mask_keeper), invitation.mask_keeper),
+        shares=tuple(share for share in usual_shares if any(share in task.shares for task in present)),
+    )
+    lines = []
+    for name, place in data.items():
+        size = () if policy.max_example_epsilon is None else _declare_size(sizes.get(name))
+        lines += _write_task(invitation, name, place, rules, size, has_budget=has_budget)
+    return _join_lines(lines)
+
+
+def _write_task(
+    invitation: Invitation, name: str, place: str, rules: TaskPolicy, size: Sequence[str], *, has_budget: bool
+) -> list[str]:
+    """Return the lines of an invited task with these `rules`. `size` has the lines for `declared_examples`."""
+    task = invitation.tasks[name]
+    trainer = None if task.spec is None else task.spec.trainer
+    # A task's own code may read the files itself, and may make its own batches.
+    reads = trainer is not None and trainer.reads
+    has_own_order = trainer is not None and trainer.has_own_order
+    # A learner needs exact sums, which a privacy budget would not cover.
+    sums = ["sums"] if not has_budget and task.spec is not None and task.spec.learner is not None else []
+    return [
+        "",
+        f"[tasks.{name}]",
+        *_set(data=place, invitation=rules.invitation, programs=[task.program] if task.program else []),
+        *_trainer(task, in_account=invitation.account is not None),
+        *_set(min_examples=rules.min_examples),
+        *size,
+        *(OWN_ORDER if has_own_order else _set(min_steps=rules.min_steps)),
+        *_comment(keeper_words(rules.mask_keeper, invitation)),
+        *_set(mask_keeper=rules.mask_keeper, min_sites=rules.min_sites, rounds_per_day=rules.rounds_per_day),
+        (
+            "# Any of metrics, own_metrics, statistics and loss, which are exact; "
+            "and noisy_metrics, which the budget covers."
+        ),
+        *(_comment(SUMS) if sums else ()),
+        # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
+        *_set(shares=[*(share for share in rules.shares if not reads or share != "statistics"), *sums]),
+        *_set(min_group=rules.min_group),
+        "",
+        f"[tasks.{name}.read]",
+        *_set(test_share=rules.read.test_share),
+        OWN_READING if reads else PERSONS,
+    ]
+
+
+def _join_lines(lines: Sequence[str]) -> str:
     return "\n".join(map(_keep_on_one_line, lines)) + "\n"
 
 

@@ -9,6 +9,7 @@ site's tables (`columns` or `tally`). To *wake* a site is to invoke a Lambda fun
 from a *nonce*, which differs between runs and between kinds of work.
 """
 
+from collections.abc import Iterable
 from typing import Annotated, Final, Literal
 
 from pydantic import AwareDatetime, Field, model_validator
@@ -40,7 +41,10 @@ class InvitedTask(Contract):
 
 
 class Invitation(Contract):
-    """The file that an operator sends to a site's owner. Its `code` is a secret, and can be used once."""
+    """The file that an operator sends to a site's owner. Its `code` is a secret, and can be used once.
+
+    A site that has joined is invited to further tasks without a code, so that file admits nobody.
+    """
 
     format: Literal[1] = 1
     name: Identifier
@@ -48,7 +52,7 @@ class Invitation(Contract):
     # The id of the operator's AWS account, and the URL of the operator's API.
     operator: Account
     api: str
-    code: str
+    code: str | None = Field(description="Null if the site has joined already.")
     expires_at: AwareDatetime
     tasks: Annotated[dict[Identifier, InvitedTask], Field(min_length=1)]
     mask_keeper: KeeperKey | None = Field(description="The public key of the deployment's mask keeper, if it has one.")
@@ -69,7 +73,8 @@ class SiteRow(Contract):
     # A site enrols its key as a device does. This is the id of that device.
     device: Identifier
     account: Account | None
-    tasks: tuple[Identifier, ...]
+    tasks: tuple[Identifier, ...] = Field(description="Those of its policy, once it has declared them.")
+    invited: tuple[Identifier, ...] | None = optional("The tasks that it was invited for, if they are not `tasks`.")
     # The ARN of the site's function that the operator invokes; None for a site on a server.
     wake: WakeArn | None
     joined_at: str
@@ -85,9 +90,29 @@ class SiteRow(Contract):
             return self.earlier_spending
         return Spending() if self.declared is None else self.declared.complete_spending(Spending())
 
+    @property
+    def invited_tasks(self) -> tuple[str, ...]:
+        """Return the tasks of all invitations since it has joined, whether or not its owner has accepted them."""
+        return self.tasks if self.invited is None else self.invited
+
+    def is_member_of(self, task: str) -> bool:
+        """Return whether both its owner and the operator have chosen a task, so that it is asked without being named.
+
+        Work shows a site the model and the others' columns, so an owner must not get it by editing the policy.
+        """
+        return task in self.tasks and task in self.invited_tasks
+
+    def with_tasks(self, tasks: Iterable[str], invited: Iterable[str]) -> "SiteRow":
+        """Return the row with the tasks of the site's policy, and those of its invitations."""
+        tasks = tuple(tasks)
+        invited = tuple(dict.fromkeys(invited))
+        return self.model_copy(update={"tasks": tasks, "invited": None if {*invited} == {*tasks} else invited})
+
     def declaring(self, declared: SiteDeclaration | None, earlier: Spending) -> "SiteRow":
         """Return the row with another declaration. It keeps the `earlier` spending as long as that one lacks any."""
         row = self.model_copy(update={"declared": declared, "earlier_spending": None})
+        if declared is not None:
+            row = row.with_tasks(declared.tasks, self.invited_tasks)
         known = earlier if declared is None or declared.has_forgotten(earlier) else declared.complete_spending(earlier)
         return row if row.spending == known else row.model_copy(update={"earlier_spending": known})
 
@@ -177,6 +202,14 @@ class SiteTicket(Contract):
         "For `train` and `evaluate`: the program, the model, and the terms of an update."
     )
     first: TaskFile | None = optional("For `evaluate`: the model with which the run began.")
+
+
+class SharedModel(Contract):
+    """The version that a run has published, for a site that has helped to train it."""
+
+    manifest: str = Field(description="The version's manifest, as JSON.")
+    # The names become those of files at the site, so none can lead out of a folder.
+    files: dict[Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]*$")], TaskFile]
 
 
 class SiteAnswer(Contract):

@@ -44,6 +44,7 @@ class TaskPolicy(Contract):
     """What an owner allows for one task."""
 
     data: str | None = optional("The task's files: `s3://BUCKET/PREFIX/`, or a folder on a server.", min_length=1)
+    invitation: str | None = optional("The operator's file for this task, if the site has taken it later.")
     programs: tuple[Sha256, ...] = Field(default=(), description="The programs that may run on the data.")
     strategies: tuple[Sha256, ...] = Field(
         default=(), description="The users' strategies whose client side may run, by the SHA-256 of their files."

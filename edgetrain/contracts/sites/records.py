@@ -26,7 +26,7 @@ from edgetrain.contracts.drift import CountsPart
 from edgetrain.contracts.privacy.examples import ExamplePrivacy
 from edgetrain.contracts.privacy.peers import PeerSeeds
 from edgetrain.contracts.sites.answers import SiteResult, SiteWork
-from edgetrain.contracts.sites.at_operator import SiteTerms
+from edgetrain.contracts.sites.at_operator import SharedModel, SiteTerms
 from edgetrain.contracts.sites.declarations import Spending
 from edgetrain.contracts.sites.policy import SitePolicy
 from edgetrain.contracts.tasks import TaskSpec
@@ -272,14 +272,22 @@ class AuditRecord(Contract):
     checksum: Sha256 | None = optional("Of `spent`: no later record protects the newest one.")
 
 
+class ApprovedProgram(Contract):
+    """The content of an approval: the number of its audit `record`, and the program's `task.json` if that was known."""
+
+    program: Sha256
+    record: int = Field(ge=1)
+    spec: TaskSpec | None = optional()
+
+
 class SiteStep(Contract):
     """The request of a site's functions. Its state machine has the policy, so that no message can change it."""
 
     # The courier's steps: `ask` fetches work, `send` sends its output, `fail` gives it up, `join` and `leave` change
-    # the site's membership, `key` and `renew` return or replace its key for peers, and `program` fetches a program's
-    # description. The worker's steps: `work` does an order, `compare` trains on the site's data alone after the last
-    # round, and `read` only opens the data, as a trial.
-    step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew", "program"]
+    # the site's membership, `key` and `renew` return or replace its key for peers, `program` fetches a program's
+    # description, and `model` the URLs of a run's version. The worker's steps: `work` does an order, `compare` trains
+    # on the site's data alone after the last round, and `read` only opens the data, as a trial.
+    step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew", "program", "model"]
     policy: SitePolicy
     run_id: Identifier | None = None
     attempt: Identifier | None = None
@@ -301,3 +309,4 @@ class Asked(Contract):
     seconds: int | None = optional()
     key: str | None = optional("The reply of the steps `key` and `renew`: the site's public key for its peers.")
     spec: TaskSpec | None = optional("The reply of the step `program`, if the operator has that program.")
+    model: SharedModel | None = optional("The reply of the step `model`.")

@@ -45,6 +45,7 @@ from edgetrain.sdk.models.saved_files import (
 )
 from edgetrain.sdk.models.saving import Format, save_model
 from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.server.state.version_interfaces import locate_architecture
 from edgetrain.storage.base import ObjectStore
 from edgetrain.tasks.registry import task_names
 
@@ -90,15 +91,9 @@ def _stage_published(federation: "Federation", manifest: Manifest, folder: Path)
 
 
 def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
-    """Return the architecture that is stored with a version's program.
-
-    Return None if there is none, or if the version's own files include an architecture or a Keras file.
-    """
-    program_id = manifest.lineage.program_id
-    if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
-        return None
-    key = keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE)
-    return None if models.find(key) is None else models.get(key)
+    """Return the architecture that is stored with a version's program, if the version needs it."""
+    file = locate_architecture(models, manifest)
+    return None if file is None else models.get(file.key)
 
 
 def remake_model_file(shared: bytes, spec: TaskSpec, weights: Weights) -> bytes:

@@ -15,11 +15,12 @@ from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import AuditRecord, SitePolicy
+from edgetrain.contracts.sites.records import ApprovedProgram
 from edgetrain.errors import SiteInvalid
 from edgetrain.sdk.sites.documents import Approval
 from edgetrain.sdk.sites.homes import PRIVATE, STATE_FOLDER
 from edgetrain.sdk.sites.log import LOOKED_AT
-from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.base import ObjectStore, parse_record
 
 HASH: Final = re.compile("[0-9a-f]{64}")
 
@@ -86,12 +87,19 @@ def read_approvals(store: ObjectStore | None, policy: SitePolicy) -> tuple[Appro
         for task, rules in policy.tasks.items()
         for program in rules.programs
     ]
-    # An approval is an empty object, whose key ends with the task and the hash, separated by a slash.
+    # An approval is an object whose key ends with the task and the hash, separated by a slash.
     stored = (
         key.removeprefix(layout.APPROVALS).partition("/")
         for key in (store.keys(layout.APPROVALS) if store is not None else ())
     )
     return (*named, *(Approval(task=task, program=one, by="approve") for task, _, one in stored if HASH.fullmatch(one)))
+
+
+def find_last_approval(store: ObjectStore, task: str) -> ApprovedProgram | None:
+    """Return a task's newest approval that is still in force, if it says when it was given."""
+    bodies = {key: store.get(key) for key in store.keys(layout.approval(task, "")) if HASH.fullmatch(Path(key).name)}
+    approvals = [parse_record(body, key, ApprovedProgram) for key, body in bodies.items() if body]
+    return max(approvals, key=lambda approval: approval.record, default=None)
 
 
 def parse_program_hash(program: object) -> str:

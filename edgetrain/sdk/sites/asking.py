@@ -41,18 +41,24 @@ FROM_BOUNDS: Final = (
 
 
 def choose_sites(store: SiteStore, task: str, named: Sequence[str] | None) -> tuple[str, ...]:
-    """Return the named sites, or all that have joined for a task and are not suspended.
+    """Return the named sites, or all that were invited for a task, have it in their policies, and are not suspended.
 
     Raises:
-        SiteInvalid: there is none, or a named one is not among them.
+        SiteInvalid: there is none, or a named one does not have the task.
     """
     joined = {row.name: row for row in store.sites() if row.left_at is None and task in row.tasks}
     if not joined:
         raise SiteInvalid(f"no site has joined for task {task}: see `edgetrain sites list`, or invite one")
     if unknown := [name for name in named or () if name not in joined]:
         raise SiteInvalid(f"site {unknown[0]!r} has not joined for task {task}: expected some of {', '.join(joined)}")
+    members = [name for name, row in joined.items() if row.is_member_of(task)]
+    if not named and not members:
+        raise SiteInvalid(
+            f"the sites that offer task {task} were not invited for it: "
+            f"name them with --sites {','.join(joined)}, or invite them"
+        )
     # If all sites are suspended, all are chosen, so that the error below names the cause.
-    chosen = named or [name for name, row in joined.items() if row.suspended_at is None] or list(joined)
+    chosen = named or [name for name in members if joined[name].suspended_at is None] or members
     if suspended := [name for name in chosen if joined[name].suspended_at is not None]:
         raise SiteInvalid(f"site {suspended[0]} is suspended: lift that with `edgetrain sites restore {suspended[0]}`")
     return tuple(dict.fromkeys(chosen))

@@ -1,9 +1,9 @@
 """Invite sites, with the programs of their tasks. The methods of `Sites` (`public.py`) call this for the operator.
 
 An *invitation* is a document that the operator gives to a site's owner, who creates the site from it. It has a code
-with which the site joins, the API's URL, and the public key of the mask keeper if there is one. For each task it has an
-`InvitedTask`: the checksum of its training `program`, which the owner approves, and its `task.json` (`spec`). Both are
-None if the task has no program yet.
+unless the site has joined, the API's URL, and the public key of the mask keeper if there is one. For each task it has
+an `InvitedTask`: the checksum of its training `program`, which the owner approves, and its `task.json` (`spec`). Both
+are None if the task has no program yet.
 
 `session.federation` gives access to the deployment's buckets and its stacks' outputs, and `session.reporter` shows
 notes to the user.
@@ -51,25 +51,39 @@ def invite(
     tasks: "Sequence[str | Path | Task]",
     now: datetime,
     epsilon: float | None,
+    *,
+    server: bool,
 ) -> Invitation:
     """Create an invitation, and store its code. Nothing is stored if an argument is invalid.
 
     Args:
         session: The operator's session.
         name: The site's name.
-        account: The site's AWS account, or None for a site on a server.
+        account: The site's AWS account, if it is given.
         tasks: The tasks that the site is to train, each as its name, its file or an object.
         now: The time from which the invitation's expiry is counted.
         epsilon: The privacy budget for each example that the operator proposes to the site, if any.
+        server: Whether the site is said to be on a server.
 
     Raises:
-        UsageError: an argument is invalid, or a site with this name has joined.
+        UsageError: an argument is invalid, or a site with this name has joined from another place, or for these tasks.
         NotDeployed: the deployment has no API.
     """
     check_epsilon(epsilon)
     sites = site_store(session)
+    joined = sites.find_joined(name) if is_id(name) else None
+    if joined is not None and account is None and not server:
+        account = joined.account
+    elif server == (account is not None):
+        raise UsageError(
+            "expected either the site's AWS account (--account 111122223333), or --server for a site on a server"
+        )
+    names = [task.name if isinstance(task, Task) else read_task_name(format_task_argument(task)) for task in tasks]
     # This checks the arguments, and returns the account's number.
-    number = check_invitation(sites, name, account, len(tasks))
+    number = check_invitation(sites, name, account, names)
+    if joined is not None and epsilon is not None:
+        raise UsageError(f"site {name} has joined, and all its tasks share its privacy budget: leave out --epsilon")
+    has_budget = epsilon is not None or bool(joined and joined.declared and joined.declared.budget)
     api = session.federation.outputs.api_url
     if api is None:
         raise NotDeployed(
@@ -79,15 +93,11 @@ def invite(
     # A task without a program can be written later: from the site's statistics of its tables, or, if the site is to
     # have a privacy budget, from bounds of the columns that are public.
     for task in (task for task, offer in invited.items() if offer.program is None):
-        how = (
-            "The site can describe its tables"
-            if epsilon is None
-            else "`edgetrain tasks new` writes it from public bounds"
-        )
+        how = "`edgetrain tasks new` writes it from public bounds" if has_budget else "The site can describe its tables"
         session.reporter.note(f"Task {task} has no program yet. {how}; its owner approves the program later.")
     # The operator learns now what a task will not be able to do at a site with a privacy budget.
     for task, offer in invited.items():
-        if offer.spec is not None and epsilon is not None:
+        if offer.spec is not None and has_budget:
             for sentence in describe_budget_needs(task, offer.spec):
                 session.reporter.note(sentence)
     connection = session.connection

@@ -63,15 +63,16 @@ def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None =
     return LogEntry(record=record, notes=tuple(note for one in found for note in one.notes), comparison=comparison)
 
 
-def newest_programs(store: ObjectStore) -> dict[str, tuple[AuditedWork, TaskSpec | None]]:
+def newest_programs(store: ObjectStore, after: int = 0) -> dict[str, tuple[AuditedWork, TaskSpec | None]]:
     """Return for each task the latest work that came with a program, and that program's `task.json`.
 
     The owner's commands use this to show and approve the program that the operator has last offered. The `task.json` is
-    None if the site's copy has expired.
+    None if the site's copy has expired. Only the records with a number above `after` count.
     """
     newest: dict[str, AuditedWork] = {}
     # The log is read newest first. Records of a device's shared counts are skipped, so that they cannot fill the limit.
-    for record in itertools.islice((one for one in AuditLog(store).records() if one.counts is None), LOOKED_AT):
+    records = itertools.takewhile(lambda record: record.number > after, AuditLog(store).records())
+    for record in itertools.islice((one for one in records if one.counts is None), LOOKED_AT):
         if record.about is not None and record.about.program is not None and record.event != "not accepted":
             newest.setdefault(record.about.task, record.about)
     return {

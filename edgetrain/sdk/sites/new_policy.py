@@ -1,4 +1,4 @@
-"""Write a site's first policy from the operator's invitation, for `edgetrain.new_site`.
+"""Write a site's first policy from the operator's invitation, or add further tasks to it, for `new_site`.
 
 If the data can be read already, the policy also gets their rough size and their KMS keys. The owner is then told what
 the budget and the masks protect, and what the tasks still need.
@@ -9,7 +9,7 @@ folder or a URL. *Masks* hide a site's result within the sum over all sites.
 
 import os
 import tomllib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -22,28 +22,45 @@ from edgetrain.clients.shared.data import choose_division, read_examples
 from edgetrain.clients.shared.needs import list_needs
 from edgetrain.clients.site.places import as_placed
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
-from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
+from edgetrain.clients.site.policy_file import (
+    check_addressee,
+    check_current,
+    check_epsilon,
+    first_policy,
+    policy_of,
+    read_invitation,
+    read_policy,
+    write_further_tasks,
+)
 from edgetrain.common.entrances import is_command_running
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.whole_files import OWNER_ONLY, describe_write_error, replace_file, stage_file
+from edgetrain.common.whole_files import OWNER_ONLY, describe_write_error, replace_file, save_file, stage_file
 from edgetrain.contracts import Invitation, SitePolicy
 from edgetrain.errors import EdgetrainError, SiteInvalid
 from edgetrain.sdk.sites.checking import suggest_size
 from edgetrain.sdk.sites.data_keys import SAMPLE, as_setting, find_kms_keys
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.in_account import InAccount
+from edgetrain.sdk.sites.pinning import add_tasks
+
+#: The place of a single task's data, or that of each task.
+Data = str | Path | Mapping[str, str | Path]
+#: The argument `epsilon` of `accept_invitation`.
+Epsilon = float | Literal[False] | Callable[[float | None], float | None] | None
 
 
-def write_first_policy(
+def accept_invitation(
     given: Path | Invitation,
-    data: str | Path | Mapping[str, str | Path],
+    data: Data,
     file: Path,
     now: datetime,
     data_dir: Path,
     say: Callable[[str], None],
-    epsilon: float | Literal[False] | Callable[[float | None], float | None] | None = None,
+    epsilon: Epsilon = None,
 ) -> None:
     """Write the policy for an invitation, and the invitation itself if it is not a file.
+
+    If the invitation is for a site that has joined, its tasks are added to that site's policy.
 
     `data` has the place of each task's data, and `file` is the policy to write. `data_dir` is the folder of the
     embedded cloud, in case the site's account is there. `say` gets the sentences for the owner.
@@ -58,17 +75,23 @@ def write_first_policy(
     invitation = given if isinstance(given, Invitation) else read_invitation(given)
     check_current(invitation, now)
     check_api_url(invitation.api)
+    if invitation.code is None:
+        _add_further_tasks(given, invitation, data, file, data_dir, say, epsilon)
+    else:
+        _write_first_policy(given, invitation, data, file, data_dir, say, epsilon)
+
+
+def _write_first_policy(
+    given: Path | Invitation,
+    invitation: Invitation,
+    data: Data,
+    file: Path,
+    data_dir: Path,
+    say: Callable[[str], None],
+    epsilon: Epsilon,
+) -> None:
     saved = given if isinstance(given, Path) else file.with_name(f"{invitation.name}.json")
-    # A single place is for the first task. If the invitation has more, the check below asks for theirs.
-    named = data if isinstance(data, Mapping) else dict.fromkeys(list(invitation.tasks)[:1], data)
-    if named.keys() != invitation.tasks.keys():
-        wanted = " ".join(f"--data {task}=PLACE" for task in invitation.tasks)
-        if not is_command_running():  # Python takes a dict in place of the repeated option
-            wanted = f"data={dict.fromkeys(invitation.tasks, 'PLACE')}"
-        raise SiteInvalid(
-            f"the invitation is for {', '.join(invitation.tasks)}: expected the data of each task, as in {wanted}"
-        )
-    places = {task: _place(invitation, os.fspath(place).strip(), file.parent) for task, place in named.items()}
+    places = _locate_data(invitation, invitation.tasks, data, file.parent)
     if file.exists():  # before the owner is asked
         raise _exists(file)
     chosen: float | Literal[False] | None
@@ -102,16 +125,77 @@ def write_first_policy(
         raise SiteInvalid(describe_write_error(file, error)) from error
     if invitation.epsilon not in (None, budget):
         say(f"The invitation has proposed epsilon {invitation.epsilon:g}.")
-    specs = [task.spec for task in invitation.tasks.values()]
-    say(f"{budget_words(budget, specs)}.")
-    # Without a budget, a learner such as boosted trees gets exact sums, and `SUMS` warns of that.
-    if not budget and any(spec and spec.learner for spec in specs):
+    _explain_tasks(policy, invitation, say)
+
+
+def _add_further_tasks(
+    given: Path | Invitation,
+    invitation: Invitation,
+    data: Data,
+    file: Path,
+    data_dir: Path,
+    say: Callable[[str], None],
+    epsilon: Epsilon,
+) -> None:
+    """Add the invitation's new tasks to the policy in `file`. All its other settings stay, and so do its budgets."""
+    if not file.exists():
+        raise SiteInvalid(
+            f"site {invitation.name} has joined already, and there is no {file} to add its further tasks to: name its "
+            "policy with --policy. If the site is lost, ask the operator to remove it, and for a new invitation"
+        )
+    policy = read_policy(file)
+    check_addressee(invitation, policy, file)
+    budget = policy.max_example_epsilon
+    if epsilon is not None and not callable(epsilon) and epsilon != (budget or False):
+        raise SiteInvalid(
+            f"all tasks share the site's privacy budget, which is {budget or 'none'}: "
+            f"leave out --epsilon, or change max_example_epsilon in {file}"
+        )
+    further = [task for task in invitation.tasks if task not in policy.tasks]
+    if not further:
+        raise SiteInvalid(f"{file} has {', '.join(invitation.tasks)} already: `edgetrain site join` tells the operator")
+    places = _locate_data(invitation, further, data, file.parent)
+    saved = given if isinstance(given, Path) else file.with_name(f"{invitation.name}.{further[0]}.json")
+    beside = os.path.relpath(saved.absolute(), file.absolute().parent)
+    text_of = partial(write_further_tasks, policy, invitation, beside, places)
+    # This is the site with only the further tasks, so that the data of the others are not read.
+    added = policy_of(policy.model_dump(exclude_unset=True) | tomllib.loads(text_of({})), f"{file} is unchanged")
+    sizes = _count_sizes(added, invitation, file.parent, data_dir, say) if budget else {}
+    if isinstance(given, Invitation):
+        save_file(saved, given.model_dump_json(indent=2))
+    add_tasks(file, text_of(sizes))
+    say(f"Added {', '.join(further)} to the tasks in {file}.")
+    if any(rules.read.named_persons for rules in policy.tasks.values()):
+        say(f"Another task counts people. If one can have several rows in {further[0]}, set its person_column, too.")
+    _explain_tasks(added, invitation, say)
+
+
+def _locate_data(invitation: Invitation, tasks: Collection[str], data: Data, beside: Path) -> dict[str, str]:
+    """Return the place of each task's data, as a policy in the folder `beside` has it."""
+    # A single place is for the first task. If there are more, the check below asks for theirs.
+    named = data if isinstance(data, Mapping) else dict.fromkeys(list(tasks)[:1], data)
+    if named.keys() != set(tasks):
+        wanted = " ".join(f"--data {task}=PLACE" for task in tasks)
+        if not is_command_running():  # Python takes a dict in place of the repeated option
+            wanted = f"data={dict.fromkeys(tasks, 'PLACE')}"
+        raise SiteInvalid(f"the invitation is for {', '.join(tasks)}: expected the data of each task, as in {wanted}")
+    return {task: _place(invitation, os.fspath(named[task]).strip(), beside) for task in tasks}
+
+
+def _explain_tasks(policy: SitePolicy, invitation: Invitation, say: Callable[[str], None]) -> None:
+    """Say what the budget and the masks protect in a policy of new tasks, and what these tasks still need."""
+    specs = {task: invitation.tasks[task].spec for task in policy.tasks}
+    if policy.max_epsilon is None:
+        say(f"{budget_words(policy.max_example_epsilon, specs.values())}.")
+    if any("sums" in rules.shares for rules in policy.tasks.values()):
         say(f"{SUMS}.")
-    for task, invited in invitation.tasks.items():
-        if invited.spec is not None:
-            for need in list_needs(policy, policy.tasks[task], invited.spec):
+    for task, spec in specs.items():
+        if spec is not None:
+            for need in list_needs(policy, policy.tasks[task], spec):
                 say(f"Task {task}: {need.sentence}.")
-    say(f"{keeper_words(invitation.mask_keeper, invitation)}.")
+    if not policy.peers:
+        # All new tasks have the same keeper.
+        say(f"{keeper_words(next(iter(policy.tasks.values())).mask_keeper, invitation)}.")
 
 
 def _count_sizes(

@@ -33,16 +33,21 @@ CHANGED_BY_PUBLISHING: Final = frozenset({"learner", "thresholds"})
 
 
 def save_site_model(
-    store: ObjectStore, site: str, run_id: str, folder: Path, shared: Path | None, reporter: Reporter
+    store: ObjectStore,
+    site: str,
+    run_id: str,
+    folder: Path,
+    shared: Path | Callable[[], ModelSource],
+    reporter: Reporter,
 ) -> None:
     """Write the model that a site has stored after a run into a folder.
 
-    A network needs the folder of the `shared` model.
+    `shared` is the folder of the shared model, or a function that fetches it. Trees are saved without that call.
 
     Raises:
-        UsageError: that is needed and missing, or has another model; or `folder` cannot be written.
+        UsageError: `shared` has another model, or `folder` cannot be written.
     """
-    if shared is not None and shared.resolve() == folder.resolve():
+    if isinstance(shared, Path) and shared.resolve() == folder.resolve():
         raise UsageError(f"saving would replace the shared model in {shared}: expected another folder for --save")
     body = store.get(keys.own_model(site, run_id))
     site_weights = decode(body)
@@ -55,30 +60,21 @@ def save_site_model(
     def check_fit(model: StagedModel) -> Weights:
         if not _fits(model, site_weights, spec):
             raise UsageError(
-                f"--shared has a model of task {model.spec.task} that does not fit the site's: "
-                f"expected the folder of the version that run {run_id} has published"
+                f"the shared model is one of task {model.spec.task} that does not fit the site's: "
+                f"expected, as --shared, the folder of the version that run {run_id} has published"
             )
         return site_weights
 
-    if shared is None:
-        source = ModelSource(_stage_trees(_require_trees(spec, run_id), body), reporter.note)
-    else:
+    if isinstance(shared, Path):
         source = open_saved_folder(open_offline_session(reporter), shared, None)
+    elif spec is not None and spec.is_standalone:
+        source = ModelSource(_stage_trees(spec, body), reporter.note)
+    else:
+        source = shared()
     # These files describe the run and not the site's model, so they are left out. `personalize` passes the shared model
     # to `check_fit`, and replaces its weights with those that are returned.
     of_run = (REPORT_FILE, HISTORY_FILE)
     save_model(personalize(source, site, check_fit, lambda: about, without=of_run), folder, Format())
-
-
-def _require_trees(spec: TaskSpec | None, run_id: str) -> TaskSpec:
-    """Return the `task.json` if it is enough to make the model's file from weights. Raises `UsageError` otherwise."""
-    if spec is not None and spec.is_standalone:
-        return spec
-    why = "the site has only its network's weights" if spec else "the site has stored only the weights"
-    raise UsageError(
-        f"{why}, so a whole model needs the files of the version that run {run_id} has published: "
-        "ask the operator for the folder of `edgetrain models download`, and name it with --shared"
-    )
 
 
 def _stage_trees(spec: TaskSpec, weights: bytes) -> Callable[[Path], None]:

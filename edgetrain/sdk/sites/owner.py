@@ -14,12 +14,13 @@ site's bucket or folder, with its audit log, its approvals and its pause.
 Imports inside methods load the code that reads data or runs models, which the other methods do not need.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.clients.shared.held_budgets import explain_unconfirmed
@@ -27,12 +28,13 @@ from edgetrain.clients.shared.needs import Need, list_measuring_needs, list_need
 from edgetrain.clients.site import membership
 from edgetrain.clients.site.confirming import confirm_spending
 from edgetrain.clients.site.plain_words import SUMS, describe_uncovered
-from edgetrain.clients.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
+from edgetrain.clients.site.policy_file import POLICY_FILE, check_addressee, check_current, read_invitation, read_policy
 from edgetrain.common.cores import check_cores
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import save_file
-from edgetrain.contracts import AuditRecord, Invitation, SitePolicy, SiteStep, TaskSpec
+from edgetrain.contracts import AuditRecord, Invitation, InvitedTask, SitePolicy, SiteStep, TaskSpec
+from edgetrain.contracts.sites.records import ApprovedProgram
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError, UsageError
 from edgetrain.ids import is_id
@@ -41,6 +43,7 @@ from edgetrain.sdk.sites.approvals import (
     ShownPrograms,
     check_seen,
     collect_last_programs,
+    find_last_approval,
     parse_program_hash,
     read_approvals,
 )
@@ -48,9 +51,12 @@ from edgetrain.sdk.sites.documents import LogEntry, SiteApprovalsDocument, SiteC
 from edgetrain.sdk.sites.homes import Home, Server
 from edgetrain.sdk.sites.in_account import InAccount
 from edgetrain.sdk.sites.log import newest_programs, read_log
-from edgetrain.sdk.sites.new_policy import write_first_policy
+from edgetrain.sdk.sites.new_policy import accept_invitation
 from edgetrain.sdk.sites.pinning import add_shares, set_peer
 from edgetrain.sdk.wording.boundary import word_for_python
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.sites.shared_model import SharedDownload
 
 
 @word_for_python("site")
@@ -85,7 +91,8 @@ class Site:
     def check(self, *, code: str | Path | Sequence[str | Path] = ()) -> SiteCheckDocument:
         """Read the data as the site would, and return what would leave.
 
-        Nothing is sent. Data in S3 are copied to this machine meanwhile.
+        The program is the one that was last offered or approved. No data are sent.
+        Data in S3 are copied to this machine meanwhile.
 
         If the site is deployed with this policy, its own role reads them, too.
 
@@ -101,15 +108,16 @@ class Site:
         from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
         from edgetrain.sdk.sites.checking import check_task, find_core_limit, read_allowed_code
 
-        programs, specs = self._programs()
-        invitation = self._invitation()
+        newest = {task: self._choose_program_to_check(task) for task in self.policy.tasks}
+        programs = {task: offer.program for task, offer in newest.items()}
+        specs = {task: offer.spec for task, offer in newest.items()}
         files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
         # `codes` has the owner's copies of trainers, by task.
         codes = read_allowed_code(self.policy, specs, files)
         store = None if self._home.policy_in_force is None else self._home.store
         with self._home.data() as open_data, libraries_limited_to(self.policy.cores):
             checked = tuple(
-                check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task), store)
+                check_task(self.policy, task, specs[task], open_data, self._invitation(task), codes.get(task), store)
                 for task in self.policy.tasks
             )
         # The data were read with the owner's rights. This lets the deployed site try it with its own role and network.
@@ -142,16 +150,20 @@ class Site:
     def join(self) -> None:
         """Register the site with the operator, by the invitation's code. If the call is interrupted, repeat it.
 
-        A site that has joined tells the operator again what a run must bring.
+        A site that has joined tells the operator its present tasks, and what a run must bring. A running server then
+        follows the changed policy.
 
         Raises:
             SiteInvalid: The invitation has expired, was used, or is for another site;
-                or the operator cannot wake the site.
+                the site's stack has another policy; or the operator cannot wake the site.
             DataFileInvalid: The deployed site cannot read its data.
             NotDeployed: The site's stack is missing.
         """
         if membership.has_joined(self._home.store):
+            self._require_deployed()
             self._note(f"Site {self.policy.name} has joined already.")
+            if isinstance(self._home, Server):
+                self._home.store.put(layout.JOINED_POLICY, self.policy.sha256.encode())
             self._declare()
             self._note_unconfirmed()
             return
@@ -159,15 +171,14 @@ class Site:
         if invitation is None:
             raise SiteInvalid(f"{self.file}: invitation is {self.policy.invitation!r}: expected the operator's file")
         check_current(invitation, datetime.now(UTC))
-        for name in ("name", "account", "operator", "api"):
-            if (invited := getattr(invitation, name)) != (in_policy := getattr(self.policy, name)):
-                raise SiteInvalid(
-                    f"{name} is {in_policy} in {self.file}, and {invited} in the invitation: "
-                    "use the invitation for this site"
-                )
+        check_addressee(invitation, self.policy, self.file)
+        if invitation.code is None:
+            raise SiteInvalid(
+                f"{self.policy.invitation} is for a site that has joined, and this one has not: "
+                "ask the operator for a new invitation"
+            )
+        self._require_deployed()
         if isinstance(self._home, InAccount):
-            if self._home.policy_in_force != self.policy.sha256:
-                raise SiteInvalid(f"the site has another policy than {self.file}: run {self._home.how_to_deploy} first")
             self._home.try_reading(self._note)
         self._home.tell_courier(SiteStep(step="join", policy=self.policy, code=invitation.code))
         self._note_unconfirmed()
@@ -288,6 +299,10 @@ class Site:
         if chosen is None or chosen not in tasks:
             raise SiteInvalid(f"the task is {task!r}: expected one of {', '.join(tasks)} (--task)")
         # The phases are: find the program, show and add what the policy lacks for it, and store the approval.
+        if program is None and (last := find_last_approval(self._home.store, chosen)) is not None:
+            # The owner may approve again what `check` has shown, to add a share.
+            is_meant = last.program == self._shown.find(chosen) == next(self._list_programs(chosen)).program
+            program = last.program if is_meant else None
         if program is None:
             # `work` is the audit log's description of the last work that came with a program, and `spec` its
             # `task.json`.
@@ -309,7 +324,8 @@ class Site:
                 self._note(f"{describe_tunable(spec.trainer.tunable)}.")
         program = parse_program_hash(program)
         self._add_shares(chosen, [share] if isinstance(share, str) else share)
-        for need in self._find_needs(chosen, program):
+        described = self._describe_program(chosen, program)
+        for need in self._find_needs(chosen, program, described):
             self._note(f"{need.sentence}.")
             # Such a need cannot be met by adding a share, so it is only shown.
             if need.share is None:
@@ -320,9 +336,12 @@ class Site:
                 self._note(
                     f"To agree to that, run `edgetrain site approve {program} --task {chosen} --share {need.share}`."
                 )
-        self._record("approved", f"program {program} for task {chosen}")
-        # The program is approved while this object exists.
-        self._home.store.put(layout.approval(chosen, program), b"")
+        record = self._record("approved", f"program {program} for task {chosen}")
+        approved = ApprovedProgram(
+            program=program, record=record.number, spec=described if isinstance(described, TaskSpec) else None
+        )
+        # The program is approved while this object exists. Its content is only for `check`.
+        self._home.store.put(layout.approval(chosen, program), approved.model_dump_json().encode())
         return program
 
     def approvals(self) -> SiteApprovalsDocument:
@@ -413,45 +432,64 @@ class Site:
 
     def model(
         self,
-        run_id: str,
+        run_id: str | None = None,
         path: str | Path | None = None,
         *,
         save: str | Path | None = None,
         shared: str | Path | None = None,
+        personal: bool | None = None,
     ) -> Path:
-        """Save the site's own model of a personalised run that has ended, by default its weights as `RUN.safetensors`.
+        """Save the model of a run that the site has helped to train, by default its weights as `RUN.safetensors`.
+
+        That is the version that the run has published, or the site's own model if the run was personalised.
 
         Args:
-            run_id: The run's id.
+            run_id: The run's id. Default: the last run in which the site has trained.
             path: The file for the weights.
             save: In place of `path`: a folder for the whole model,
-                which `edgetrain.predict` and `edgetrain.export` take.
-            shared: For `save`: the downloaded folder of the run's shared model. Trees do not need it.
+                which `edgetrain.predict`, `edgetrain.evaluate` and `edgetrain.export` take.
+            shared: For `save` with the site's own network: a folder with the shared model, which is otherwise fetched.
+            personal: True for only the site's own model, and False for the shared one in any case.
 
         Raises:
-            SiteInvalid: The site has no such model.
-            UsageError: `shared` is needed and missing, or has another model.
+            SiteInvalid: The site has no such model, or the operator does not release it.
+            UsageError: `shared` is not needed, or has another model.
         """
+        from edgetrain.sdk.models.saving import Format, save_model
+        from edgetrain.sdk.sites.own_model import save_site_model
+        from edgetrain.sdk.sites.shared_model import find_last_run
+
         if save is not None and path is not None:
             raise UsageError("--out is for only the weights, and --save for the whole model: expected one of them")
-        if save is None and shared is not None:
-            raise UsageError("--shared is for the whole model: name its folder with --save")
-        key = keys.own_model(self.policy.name or "", run_id)
+        if shared is not None and (save is None or personal is False):
+            raise UsageError("--shared is for the site's own whole model: name its folder with --save")
         store = self._home.store
-        if not is_id(run_id) or store.find(key) is None:
+        run = find_last_run(store) if run_id is None else run_id
+        if not is_id(run):
+            raise SiteInvalid(f"the run is {run!r}: expected the id of a run in `edgetrain site log`")
+        site = self.policy.name or ""
+        place = from_home(path or f"{run}.safetensors") if save is None else from_home(save)
+        if personal is not False and store.find(key := keys.own_model(site, run)) is not None:
+            if save is None:
+                save_file(place, store.get(key))
+            else:
+                base = (lambda: self._fetch_shared(run).open_source()) if shared is None else from_home(shared)
+                save_site_model(store, site, run, place, base, self._reporter)
+            self._note(f"This is the site's own model of run {run}. It has never left the site.")
+            return place
+        if personal or shared is not None:
             raise SiteInvalid(
-                f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, "
+                f"the site has no own model of run {run!r}: expected a run in `edgetrain site log` that has ended, "
                 "with --personal, ditto, local layers, or another strategy that personalises"
             )
-        if save is not None:
-            from edgetrain.sdk.sites.own_model import save_site_model
-
-            version = None if shared is None else from_home(shared)
-            save_site_model(store, self.policy.name or "", run_id, from_home(save), version, self._reporter)
-            return from_home(save)
-        file = from_home(path or f"{run_id}.safetensors")
-        save_file(file, store.get(key))
-        return file
+        download = self._fetch_shared(run)
+        if save is None:
+            download.save_weights(place)
+        else:
+            save_model(download.open_source(), place, Format())
+        manifest = download.manifest
+        self._note(f"This is the shared model of run {run}: version {manifest.version} of task {manifest.task}.")
+        return place
 
     def leave(self) -> None:
         """Tell the operator, and delete the site's key. The audit log stays. Joining again needs a new invitation.
@@ -466,17 +504,26 @@ class Site:
             return Server(self.policy, self._beside)
         return InAccount(self.policy, self._data_dir, self._stack)
 
-    def _find_needs(self, task: str, program: str) -> list[Need]:
+    def _fetch_shared(self, run_id: str) -> "SharedDownload":
+        """Ask the operator for the version of a run. Raises `SiteInvalid` if it does not release that to this site."""
+        from edgetrain.sdk.sites.shared_model import SharedDownload
+
+        offered = self._home.tell_courier(SiteStep(step="model", policy=self.policy, run_id=run_id)).model
+        assert offered is not None, "this step returns it"  # noqa: S101
+        return SharedDownload(offered, UrllibHttp(), self._note)
+
+    def _describe_program(self, task: str, program: str) -> TaskSpec | str:
+        """Return a program's `task.json`, or else a text that says why there is none."""
+        known = (one.spec for one in self._list_programs(task) if one.program == program)
+        return next(filter(None, known), None) or self._fetch_spec(task, program)
+
+    def _find_needs(self, task: str, program: str, described: TaskSpec | str) -> list[Need]:
         """Return what the policy lacks for a program to run.
 
-        The program's `task.json` shows that best. If the site cannot get it, the terms of the run that has offered the
+        The program's `task.json` shows that best. If it is not `described`, the terms of the run that has offered the
         program are used.
         """
         rules = self.policy.tasks[task]
-        programs, specs = self._programs()
-        spec = specs[task] if programs.get(task) == program else None
-        # This is the program's `task.json`, or else a text that says why there is none.
-        described = spec or self._fetch_spec(task, program)
         if isinstance(described, TaskSpec):
             return list_needs(self.policy, rules, described)
         work, _ = newest_programs(self._home.store).get(task, (None, None))
@@ -490,7 +537,7 @@ class Site:
 
     def _fetch_spec(self, task: str, program: str) -> TaskSpec | str:
         """Return the operator's description of a program, or why there is none."""
-        if not membership.has_joined(self._home.store):
+        if self._home.policy_in_force is None or not membership.has_joined(self._home.store):
             return "only a site that has joined can ask for it"
         try:
             asked = self._home.tell_courier(SiteStep(step="program", policy=self.policy, program=(task, program)))
@@ -531,9 +578,11 @@ class Site:
         except (ApiUnavailable, ApiRefused, DeviceRefused, TransientError) as error:
             self._note(f"The operator does not know of this change yet ({error}). `edgetrain site join` tells it.")
 
-    def _record(self, event: Literal["paused", "resumed", "approved", "refused"], reason: str | None = None) -> None:
-        """Add an action of the owner to the audit log."""
-        AuditLog(self._home.store).append(
+    def _record(
+        self, event: Literal["paused", "resumed", "approved", "refused"], reason: str | None = None
+    ) -> AuditRecord:
+        """Add an action of the owner to the audit log, and return its record."""
+        return AuditLog(self._home.store).append(
             AuditRecord(event=event, policy=self._home.policy_in_force or self.policy.sha256, reason=reason)
         )
 
@@ -544,23 +593,49 @@ class Site:
             self._home.tell_courier(SiteStep(step="join", policy=self.policy))
         self._note_changes()
 
-    def _invitation(self) -> Invitation | None:
-        file = None if self.policy.invitation is None else self._beside / from_home(self.policy.invitation)
+    def _require_deployed(self) -> None:
+        """Raise `SiteInvalid` if the site's stack was deployed with another policy than the file has now."""
+        if isinstance(self._home, InAccount) and self._home.policy_in_force != self.policy.sha256:
+            raise SiteInvalid(f"the site has another policy than {self.file}: run {self._home.how_to_deploy} first")
+
+    def _invitation(self, task: str | None = None) -> Invitation | None:
+        """Return the invitation with which the site has joined, or has taken a `task` later. None: its file is gone."""
+        named = (task and self.policy.tasks[task].invitation) or self.policy.invitation
+        file = None if named is None else self._beside / from_home(named)
         return read_invitation(file) if file is not None and file.exists() else None
 
-    def _programs(self) -> tuple[dict[str, str | None], dict[str, TaskSpec | None]]:
-        """Return two dicts by task: the hash of its newest program, and that program's `task.json`.
+    def _list_programs(self, task: str) -> Iterator[InvitedTask]:
+        """Yield a task's programs, newest first: one offered since the last approval, that approval's, the invited one.
 
-        A program that a run has offered replaces the one in the invitation, as long as the site has its `task.json`.
-        Both values are None for a task that was not yet built when the site was invited.
+        A program lacks its `spec` if the site's copy has expired, or if the site has never had one.
         """
-        invitation = self._invitation()
-        found = {} if invitation is None else {name: (one.program, one.spec) for name, one in invitation.tasks.items()}
-        offered = {} if self._home.policy_in_force is None else newest_programs(self._home.store)
-        found |= {task: (work.program, spec) for task, (work, spec) in offered.items() if spec is not None}
-        hashes = {task: program for task, (program, _) in found.items()}
-        specs = {task: spec for task, (_, spec) in found.items()}
-        return hashes, specs
+        if self._home.policy_in_force is not None:
+            store = self._home.store
+            approved = find_last_approval(store, task)
+            if (offered := newest_programs(store, 0 if approved is None else approved.record).get(task)) is not None:
+                yield InvitedTask(program=offered[0].program, spec=offered[1])
+            if approved is not None:
+                yield InvitedTask(program=approved.program, spec=approved.spec)
+                if (offered := newest_programs(store).get(task)) is not None:
+                    yield InvitedTask(program=offered[0].program, spec=offered[1])
+        if (invitation := self._invitation(task)) is not None and task in invitation.tasks:
+            yield invitation.tasks[task]
+
+    def _choose_program_to_check(self, task: str) -> InvitedTask:
+        """Return a task's newest program that is described. Both its fields are None if there is none."""
+        programs = list(self._list_programs(task))
+        # A hash that is in no invitation, offer or approval was written into the policy by hand.
+        named = self.policy.tasks[task].programs[-1:]
+        if named and all(one.program != named[0] for one in programs):
+            programs.insert(0, InvitedTask(program=named[0]))
+        for one in programs:
+            if one.spec is not None or one.program is None:
+                return one
+            described = self._describe_program(task, one.program)
+            if isinstance(described, TaskSpec):
+                return InvitedTask(program=one.program, spec=described)
+            self._note(f"Program {one.program} of task {task} cannot be checked, because {described}.")
+        return InvitedTask()
 
     def _remember(self, shown: Mapping[str, str | None]) -> None:
         """Record which programs the owner was shown, so that `approve` without a hash means one of these."""
@@ -620,15 +695,17 @@ def new_site(
 ) -> Site:
     """Write a policy for an invitation, and return its site. After you have edited the file, call `open_site`.
 
+    If the site has joined already, the invitation's tasks are added to its policy, and `Site.join` accepts them.
+
     If data in S3 are encrypted with your own KMS keys, the policy names these as `data_key`.
 
     Args:
         invitation: The operator's file, or the result of `Deployment.sites.invite`,
             which is then saved beside the policy.
         data: `s3://BUCKET/PREFIX/`, or for a site on a server also a folder. For several tasks: that of each task.
-        file: The policy's file, which must not exist.
+        file: The policy's file, which must not exist unless the site has joined.
         epsilon: The privacy budget for each example. False: no budget, so that the operator can reconstruct rows.
-            It is required unless the invitation proposes one.
+            It is required unless the invitation proposes one, or the site has joined.
             A function gets the proposal, and returns the budget or None.
         data_dir: See `open_site`.
         progress: See `open_site`.
@@ -637,7 +714,7 @@ def new_site(
         SiteInvalid: The invitation is invalid or has expired, `data` does not fit it, or `epsilon` is invalid or
             missing. Nothing was written.
     """
-    write_first_policy(
+    accept_invitation(
         invitation if isinstance(invitation, Invitation) else from_home(invitation),
         data,
         from_home(file),

@@ -1,4 +1,4 @@
-"""Change the peers and shares in a site's policy file, and let a running site follow these changes.
+"""Change the peers, shares and tasks in a site's policy file, and let a running site follow these changes.
 
 The *policy* is the TOML file in which a site's owner says what the site may do. *Peers* are the partner sites whose
 public keys the owner has pinned there, and against which the site masks its updates. *Shares* are the kinds of results
@@ -74,6 +74,22 @@ def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
         _rewrite_policy(file, change, edit, f"with {', '.join(added)} in tasks.{task}.shares")
 
 
+def add_tasks(file: Path, text: str) -> None:
+    """Append the text of further tasks.
+
+    Raises:
+        SiteInvalid: the policy would be invalid, or the text would change another setting. Nothing was changed.
+    """
+    added = tomllib.loads(text)["tasks"]
+    with lock_folder(file.resolve().parent):
+        _rewrite_policy(
+            file,
+            lambda settings: settings["tasks"].update(added),
+            lambda earlier: earlier.removesuffix("\n") + "\n" + text,
+            f"with a section [tasks.NAME] for {', '.join(added)}",
+        )
+
+
 def _rewrite_policy(
     file: Path, change: Callable[[dict[str, Any]], None], edit: Callable[[str], str], by_hand: str
 ) -> None:
@@ -103,12 +119,17 @@ def _rewrite_policy(
     save_file(file, edited)
 
 
-def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
+def follow_policy(
+    policy: SitePolicy,
+    file: Path,
+    say: Callable[[str], None],
+    has_joined_with: Callable[[SitePolicy], bool] = lambda _: False,
+) -> Callable[[], SitePolicy]:
     """Return a function that rereads `file` at each call, and returns `policy` with the file's peers and shares.
 
-    All other settings stay as they were at the start. While the file is invalid, the peers and shares stay too. New
-    shares apply only if no other setting has changed, because the owner may have agreed to them only together with that
-    setting.
+    All other settings, such as further tasks, apply only once the owner `has_joined_with` them, so that the file can be
+    read and edited first. While the file is invalid, the peers and shares stay too. New shares apply only if no other
+    setting has changed, because the owner may have agreed to them only together with that setting.
 
     `say` receives a line for each new error, and one when the peers change. When new shares apply, it receives a line
     for every task. A change that is not applied gets no line.
@@ -131,6 +152,9 @@ def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) ->
         if written.tasks != policy.tasks and _omit_shares(written) == _omit_shares(policy):
             for task, rules in written.tasks.items():
                 say(f"Task {task} now shares: {', '.join(rules.shares) or 'only updates'}.")
+            policy = written
+        if written != policy and has_joined_with(written):
+            say(f"The changed policy is in force, with the tasks {', '.join(written.tasks)}.")
             policy = written
         return policy
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import limits
-from edgetrain.errors import SiteInvalid, TaskNotFound, UsageError
+from edgetrain.errors import SiteInvalid, TaskNotFound
 from edgetrain.ids import is_id
 from edgetrain.sdk.wording.boundary import word_for_python
 
@@ -60,7 +60,8 @@ class Sites:
 
         It can be used once, within 14 days, and cancels earlier ones of its name.
 
-        Its `code` is a secret.
+        Its `code` is a secret. A site that has joined is invited to further tasks in the same way, without a code,
+        and needs neither `account` nor `server`.
 
         Args:
             name: The site's name in runs and reports.
@@ -71,17 +72,13 @@ class Sites:
             epsilon: Propose this privacy budget for each example. The owner decides.
 
         Raises:
-            UsageError: An argument is invalid, or a site with this name has joined.
+            UsageError: An argument is invalid, or a site with this name has joined from another place,
+                or for these tasks.
         """
         from edgetrain.sdk.sites.inviting import invite
 
-        # Exactly one of the two has to be given.
-        if server == (account is not None):
-            raise UsageError(
-                "expected either the site's AWS account (--account 111122223333), or --server for a site on a server"
-            )
         tasks = task if isinstance(task, Sequence) and not isinstance(task, str) else [task]
-        return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon)
+        return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon, server=server)
 
     def program(self, task: "str | Path | Task") -> str:
         """Return the hash by which owners approve a task's current program.
@@ -205,7 +202,7 @@ class Sites:
 
         Args:
             task: The name or the file of the task that the sites were invited for.
-            sites: Their names. Default: all that have joined for the task and are not suspended.
+            sites: Their names. Default: all that have accepted an invitation for the task and are not suspended.
             wait: The most seconds to wait for the answers to each of a few questions.
             secure_aggregation: Whether the sites mask their sums. False lets you read those of each site.
 

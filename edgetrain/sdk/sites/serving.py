@@ -45,6 +45,7 @@ def serve(
         policy: The owner's rules at the start.
         file: The policy's file. Changes of two settings apply without a restart: the peers, which are the other
             sites with their public keys, and the shares, which say what may leave in addition to updates.
+            Other changes apply after `Site.join`.
         once: Look for work only once, and return.
         cores: The limit on the processor cores that the work uses, if any.
         tell: Gets each new entry of the site's log.
@@ -65,7 +66,12 @@ def serve(
         worker = Worker(
             store, open_data, load=load_program, limited=libraries_limited_to, running=home.folder / layout.RUNNING
         )
-        read_current_policy = follow_policy(policy, file, say)
+
+        def has_joined_with(written: SitePolicy) -> bool:
+            key = layout.JOINED_POLICY
+            return store.find(key) is not None and store.get(key) == written.sha256.encode()
+
+        read_current_policy = follow_policy(policy, file, say, has_joined_with)
 
         def work() -> bool:
             """Ask for work once, do it, and show the new log entries. Return whether there was work."""

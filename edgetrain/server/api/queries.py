@@ -253,6 +253,12 @@ class BrowserWorkQuery(WorkQuery):
     )
 
 
+class SiteModelQuery(Contract):
+    """`GET /device/site/model`."""
+
+    run: Identifier = Field(description="The run that has published the model")
+
+
 class SiteProgramQuery(Contract):
     """`GET /device/site/program`."""
 

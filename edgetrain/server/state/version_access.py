@@ -49,6 +49,12 @@ def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
         return False
 
 
+def is_closed_by_operator(manifest: Manifest, get_model: Get) -> bool:
+    """Return whether an operator has closed a version, or else the nearest ancestor on which one has decided."""
+    access = _find_access(manifest, get_model)
+    return _descends_from_closed(manifest, get_model) if access is None else not access.is_open
+
+
 def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
     """Return whether a version, or one that it descends from, has learned owners' data without enough noise.
 

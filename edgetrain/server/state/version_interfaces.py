@@ -11,7 +11,7 @@ task's own training code, whose versions answer through an exported ONNX file.
 from collections.abc import Callable
 
 from edgetrain import keys
-from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
+from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, StoredFile, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.verdicts import InterfaceChange
@@ -40,6 +40,18 @@ def find_live(models: ObjectStore, task: str) -> Manifest | None:
 def read_version_spec(models: ObjectStore, task: str, version: int) -> TaskSpec:
     """Return the `task.json` with which a version was published."""
     return read_record(models, keys.model_file(task, version, keys.SPEC_FILE), TaskSpec)
+
+
+def locate_architecture(models: ObjectStore, manifest: Manifest) -> StoredFile | None:
+    """Return the file with the architecture of a version's program.
+
+    Return None if there is none, or if the version's own files include an architecture or a Keras file.
+    """
+    program_id = manifest.lineage.program_id
+    if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
+        return None
+    found = models.find(keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE))
+    return None if found is None else StoredFile(key=found.key, sha256=found.sha256, size=found.size)
 
 
 def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Manifest | None) -> InterfaceChange | None:

@@ -352,7 +352,8 @@ def _check_sites(context: RunContext, wanted: RunInput) -> list[SiteRow]:
             )
         if wanted.task not in row.tasks:
             raise InvalidRunInput(
-                f"sites: {name} was invited for {', '.join(row.tasks)}: expected one of these tasks, not {wanted.task}"
+                f"sites: {name} takes part in {', '.join(row.tasks)}, and not in {wanted.task}: its owner has to "
+                f"accept the invitation of `edgetrain sites invite {name} --task {wanted.task}`"
             )
         rows.append(row)
     return rows

@@ -13,6 +13,7 @@ from edgetrain.contracts import SiteAnswer, SiteJob, SiteOutcome, SiteRow, SiteT
 from edgetrain.deployment.handlers.route_entry import Route
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.declare_site import declare_site
+from edgetrain.server.api.devices.get_site_model import get_site_model
 from edgetrain.server.api.devices.get_site_work import get_site_program, get_site_work
 from edgetrain.server.api.devices.remove_site import remove_site
 from edgetrain.server.api.rounds.add_evaluation import add_evaluation
@@ -25,6 +26,7 @@ from edgetrain.server.api.runs.list_tasks import list_tasks
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 from tests.helpers.api.contributing import START, Cloud
@@ -70,7 +72,11 @@ def open_routes() -> Iterator[dict[str, Route]]:
         closed = ClosedRounds(people.federation.runs)
         found["GET /rounds/{id}/outcome"] = partial(get_outcome, rounds.tickets, people.runs, closed)
         found |= Console().for_golden_events().routes()
-        found |= routes_of_sites(rounds, SiteStore(TableRows(dynamodb, "ledger")), state_table)
+        sites = SiteStore(TableRows(dynamodb, "ledger"))
+        found |= routes_of_sites(rounds, sites, state_table)
+        found["GET /device/site/model"] = partial(
+            get_site_model, rounds.models, rounds.runs, DynamoStateTable(dynamodb, "ledger"), sites
+        )
         assert status_of(found, event_of("GET /tasks/next")) == 200, "there is a ticket for the golden events"
         yield found
 

@@ -42,6 +42,7 @@ from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.authorise_device import authorise_device
 from edgetrain.server.api.devices.declare_site import declare_site
 from edgetrain.server.api.devices.enrol_device import enrol_device
+from edgetrain.server.api.devices.get_site_model import get_site_model
 from edgetrain.server.api.devices.get_site_work import get_site_program, get_site_work
 from edgetrain.server.api.devices.remove_site import remove_site
 from edgetrain.server.api.rounds.contributions import Rounds
@@ -151,6 +152,7 @@ class Operator(Federation):
         routes = {
             "POST /device/enrolment": partial(enrol_device, devices, sites, self.wake, self.date),
             "GET /device/site/program": partial(get_site_program, rounds.models),
+            "GET /device/site/model": partial(get_site_model, stores.models, stores.runs, stores.state_table, sites),
             "GET /device/site/work": partial(get_site_work, rounds, sites),
             "POST /device/site/answers": partial(add_site_answer, rounds, sites, devices),
             "POST /device/site/declaration": partial(declare_site, sites, devices),

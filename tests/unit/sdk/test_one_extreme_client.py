@@ -71,6 +71,7 @@ MADE_OF_THESE = {
     "GET /device/tasks/next",
     "GET /device/site/work",
     "GET /device/site/program",
+    "GET /device/site/model",
     "GET /device/models/{task}",
     "GET /prediction-files/{file}",
 }

@@ -1,4 +1,4 @@
-"""`POST /device/site/declaration`: store what a site requires of runs, such as masks or noise.
+"""`POST /device/site/declaration`: store a site's tasks, and what it requires of runs, such as masks or noise.
 
 The site enforces its policy itself. The declaration lets new runs meet it (`server/validation/site_needs.py`).
 

@@ -239,6 +239,28 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         query=queries.SiteProgramQuery,
         needs=GET_SITE_WORK,
     ),
+    "GetSiteModel": ApiRoute(
+        "GET /device/site/model",
+        "devices",
+        "The version that this site has helped to train in a run",
+        {200: Reply("Its manifest, and a URL for each file", contracts.SharedModel)},
+        ("not_a_site", "client_set_aside", "run_not_found", "version_not_found", "version_closed", *STORED),
+        "An update of the site has to be part of the version, and no operator may have closed it.",
+        scopes=(),
+        for_devices=True,
+        query=queries.SiteModelQuery,
+        # A `GET` is usually not recorded, but this one hands out a model's files.
+        records=Records(is_wanted=True),
+        needs=Needs(
+            function="Sites",
+            variables=(MODELS, RUNS, STATE_TABLE),
+            access=Access(
+                models=Objects(reads=(patterns.MODELS, patterns.PROGRAMS)),
+                runs=Objects(reads=(patterns.CLOSED,)),
+                state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_SITES)),),
+            ),
+        ),
+    ),
     "AddSiteAnswer": ApiRoute(
         "POST /device/site/answers",
         "devices",

@@ -48,7 +48,7 @@ def invite_site(
     parameters(request)
     site = read_body(request, NewSite)
     with refuse_usage_errors():
-        account = check_invitation(invitations.sites, site.name, site.account, len(site.tasks))
+        account = check_invitation(invitations.sites, site.name, site.account, site.tasks)
         tasks = {task: task_for_sites(data, models, task) for task in site.tasks}
     with acting(request):
         return fresh(invitations.invite(site.name, account, tasks, now(), site.epsilon))

@@ -216,6 +216,7 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
         suspended_at=row.suspended_at,
         seen_at=None if visit is None else utc(visit.at, "seconds"),
         software=None if visit is None else visit.software,
+        invited=row.invited_tasks,
         refusals=tuple(refusals[:SITE_REFUSALS]),
         budget=None if budget is None else SiteBudget(epsilon=budget.epsilon, spent=compute_site_epsilon(budget)),
         masks=None if row.declared is None else row.declared.masks,

@@ -49,7 +49,8 @@ class SiteEntry(Contract):
     state: Literal["joined", "suspended", "left"]
     account: str | None = Field(description="Null for a site on a server.")
     region: str | None
-    tasks: tuple[Identifier, ...]
+    tasks: tuple[Identifier, ...] = Field(description="Those of its policy.")
+    invited: tuple[Identifier, ...] = Field(default=(), description="The tasks that it was invited for.")
     joined_at: str
     suspended_at: str | None
     left_at: str | None

@@ -87,7 +87,7 @@ INVITE_TO_FLEET: Final = Needs(
         state_table=(
             Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_ENROLMENTS,)),
             CHOOSES_CODES,
-            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES,)),
+            Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_SITES,)),
             Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
             Rows(actions=("Query",), partitions=(NAMES,)),
         ),
@@ -238,7 +238,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "InviteSite": declare_fleet_route(
         "POST /sites",
-        "Create the invitation with which a site joins, and cancel earlier ones",
+        "Invite a site to join, which cancels its earlier codes, or to take further tasks",
         Reply("The file for the site's owner, which has a secret", contracts.Invitation),
         "name_taken",
         body=fleet_messages.NewSite,

@@ -123,10 +123,10 @@ def _describe_task(
         has_trainer=spec.trainer is not None,
         has_learner=spec.learner is not None,
         budget=task_budget,
-        sites=tuple(row.name for row in sites if task in row.tasks),
+        sites=tuple(row.name for row in sites if row.is_member_of(task)),
         # These sites train only by DP-SGD.
         sites_with_budget=tuple(
-            row.name for row in sites if task in row.tasks and row.declared and row.declared.budget
+            row.name for row in sites if row.is_member_of(task) and row.declared and row.declared.budget
         ),
         defaults=_defaults(spec),
         # The further settings that a trainer declares, each with its allowed values in words.

@@ -276,7 +276,7 @@ class StateReader:
         return TaskClients(
             imported=0 if pointer is None else self._imported(pointer.index_key),
             devices=fleet.may_train,
-            sites=tuple(row.name for row in sites if task in row.tasks),
+            sites=tuple(row.name for row in sites if row.is_member_of(task)),
             are_devices_suspended=fleet.training > 0 and fleet.may_train == 0,
         )
 

@@ -2,19 +2,20 @@
 
 A *code* has the form SECRET-FINGERPRINT. The secret admits its holder, and the fingerprint lets that holder recognise
 the key of the *publisher*, which signs the deployment's models. A *fleet's* code can be used by several devices. An
-*invitation* is a file for a site's owner, with a code and the proposed tasks. The *mask keeper* is the party in secure
-aggregation that can decrypt the seeds of the clients' masks, so a site wants to know whether the operator controls it.
+*invitation* is a file for a site's owner, with the proposed tasks, and with a code unless the site has joined. The
+*mask keeper* is the party in secure aggregation that can decrypt the seeds of the clients' masks, so a site wants to
+know whether the operator controls it.
 """
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from edgetrain import limits
 from edgetrain.common.p256 import public_pem
-from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask
+from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask, SiteRow
 from edgetrain.contracts.devices import EnrolmentDocument
 from edgetrain.errors import NameTaken, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
@@ -110,16 +111,28 @@ class Invitations:
 
         `account` is the site's AWS account, or None for a site on a server. `epsilon` is the privacy budget for each
         example that the operator proposes to the site.
+
+        A site that has joined gets no code: it accepts with its own key, by declaring the tasks of its policy.
         """
         key = None if self.keeper is None else self.keeper.terms().key
         expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
-        invited = InvitedSite(account=account, tasks=tuple(tasks))
+        code = None
+        if (joined := self.sites.find_joined(name)) is None:
+            invited = InvitedSite(account=account, tasks=tuple(tasks))
+            code = add_code(self.devices, self.publisher, name, expires_at, invited)
+        else:
+
+            def add_tasks(stored: SiteRow | None) -> SiteRow:
+                row = stored or joined
+                return row.with_tasks(row.tasks, (*row.invited_tasks, *tasks))
+
+            self.sites.change_site(name, add_tasks)
         return Invitation(
             name=name,
             account=account,
             operator=self.operator,
             api=self.api.rstrip("/"),
-            code=add_code(self.devices, self.publisher, name, expires_at, invited),
+            code=code,
             expires_at=expires_at,
             tasks=dict(tasks),
             mask_keeper=key,
@@ -128,23 +141,27 @@ class Invitations:
         )
 
 
-def check_invitation(sites: SiteStore, name: str, account: str | int | None, tasks: int) -> str | None:
+def check_invitation(sites: SiteStore, name: str, account: str | int | None, tasks: Collection[str]) -> str | None:
     """Check a site's name, its account and the number of its tasks. Return the account's digits.
 
     Raises:
         UsageError: one of them is invalid.
-        NameTaken: a site with this name has joined.
+        NameTaken: a site with this name has joined from another place, or has these tasks already.
     """
     check_name(name)
     number = None if account is None else re.sub(r"[\s-]", "", str(account))  # AWS's console shows 1111-2222-3333
     if number is not None and not re.fullmatch("[0-9]{12}", number):
         raise UsageError(f"the account is {account!r}: expected the 12 digits of the site's AWS account")
-    if not 1 <= tasks <= limits.MAX_SITE_TASKS:
-        raise UsageError(f"there are {tasks} tasks: expected 1 to {limits.MAX_SITE_TASKS}")
-    if (row := sites.site(name)) is not None and row.left_at is None:
-        raise NameTaken(
-            f"site {name} has joined already: choose another name, or remove it with `edgetrain sites remove {name}`"
-        )
+    if not 1 <= len(tasks) <= limits.MAX_SITE_TASKS:
+        raise UsageError(f"there are {len(tasks)} tasks: expected 1 to {limits.MAX_SITE_TASKS}")
+    if (row := sites.find_joined(name)) is None:
+        return number
+    otherwise = f"For another site, choose another name, or remove this one with `edgetrain sites remove {name}`"
+    if row.account != number:
+        place = "on a server" if row.account is None else f"in account {row.account}"
+        raise NameTaken(f"site {name} has joined already, {place}: invite it there. {otherwise}")
+    if all(map(row.is_member_of, tasks)):
+        raise NameTaken(f"site {name} has joined already, for {', '.join(row.tasks)}: name a further task. {otherwise}")
     return number
 
 

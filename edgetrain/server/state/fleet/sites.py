@@ -43,6 +43,11 @@ class SiteStore:
         """Return a site's row, also if it has left; None if it has never joined."""
         return self._rows.get(row_keys.DYNAMO_SITES, name, SiteRow)
 
+    def find_joined(self, name: str) -> SiteRow | None:
+        """Return a site's row; None if it has left, or has never joined."""
+        row = self.site(name)
+        return row if row is not None and row.left_at is None else None
+
     def named(self, names: Iterable[str]) -> list[SiteRow]:
         """Return the rows of those of these sites that have ever joined."""
         return self._rows.get_many([(row_keys.DYNAMO_SITES, name) for name in names], SiteRow)

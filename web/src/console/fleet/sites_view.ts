@@ -18,6 +18,14 @@ function masksOf({ masks, peers }: Site): Node | string {
   return masks === null ? "unknown" : { keeper: "for the keeper", optional: "not required" }[masks];
 }
 
+/** Return a site's tasks, and mark those that only its owner or only the operator has chosen. */
+function listTasks({ tasks, invited }: Site): string[] {
+  return [
+    ...tasks.map((task) => (invited.includes(task) ? task : `${task} (offered)`)),
+    ...invited.filter((task) => !tasks.includes(task)).map((task) => `${task} (invited)`),
+  ];
+}
+
 export function showSites(screen: Screen): Promise<void> {
   const sites = new Sites(screen.api);
   const refusal = ({ run_id: run, round, reason }: Site["refusals"][number]) =>
@@ -30,7 +38,7 @@ export function showSites(screen: Screen): Promise<void> {
         title: "Runs in",
         cell: ({ account, region }) => (account === null ? "its own server" : twoLines(`account ${account}`, region)),
       },
-      { title: "Tasks", cell: ({ tasks }) => lines(tasks) },
+      { title: "Tasks", cell: (site) => lines(listTasks(site)) },
       {
         title: "Epsilon spent",
         cell: ({ budget }) => (budget === null ? "no budget" : `${plain(budget.spent)} of ${plain(budget.epsilon)}`),
@@ -63,7 +71,7 @@ async function invite({ signal }: Screen, sites: Sites): Promise<void> {
     placeholder: "none",
   });
   const content = [
-    field("Name", name, "Letters, digits, - and _"),
+    field("Name", name, "Letters, digits, - and _. A site that has joined is invited to further tasks."),
     field("Tasks", tasks, "The names of the tasks that it may train, separated by commas."),
     field("AWS account", account, "12 digits. Leave it empty for a site on a server."),
     field(
@@ -86,14 +94,25 @@ async function invite({ signal }: Screen, sites: Sites): Promise<void> {
   const file = `${name.value}.json`;
   const save = make("button", { type: "button", className: "primary" }, `Save ${file}`);
   save.addEventListener("click", () => saveFile(file, `${JSON.stringify(invitation, null, 2)}\n`, "application/json"));
-  const shown = [
+  const expiry = moment(String(invitation["expires_at"]));
+  const forJoined = [
     make(
       "p",
       {},
-      `Send this file to the site's owner like a password. It replaces earlier invitations of this name, and works once, before ${moment(String(invitation["expires_at"]))}. The owner continues with:`,
+      `This site has joined already, and keeps its privacy budget. Send this file to its owner, who accepts before ${expiry}, in the folder of the site's policy:`,
+    ),
+    command(commandLine("edgetrain", "site", "new", file, "--data", "PLACE")),
+    hint("The new tasks are listed as invited until the owner has accepted them."),
+  ];
+  const forNew = [
+    make(
+      "p",
+      {},
+      `Send this file to the site's owner like a password. It replaces earlier invitations of this name, and works once, before ${expiry}. The owner continues with:`,
     ),
     command(commandLine("edgetrain", "site", "new", file, "--data", "PLACE", "--epsilon", epsilon.value || "NUMBER")),
     hint("The invitation is not shown again. The site is listed when it has joined."),
   ];
+  const shown = invitation["code"] === null ? forJoined : forNew;
   await tell(`The invitation for ${name.value}`, shown, [save], signal);
 }
