@@ -40,7 +40,9 @@ FROM_BOUNDS: Final = (
 )
 
 
-def choose_sites(store: SiteStore, task: str, named: Sequence[str] | None) -> tuple[str, ...]:
+def choose_sites(
+    store: SiteStore, task: str, named: Sequence[str] | None, note: Callable[[str], None] = lambda _: None
+) -> tuple[str, ...]:
     """Return the named sites, or all that were invited for a task, have it in their policies, and are not suspended.
 
     Raises:
@@ -57,6 +59,8 @@ def choose_sites(store: SiteStore, task: str, named: Sequence[str] | None) -> tu
             f"the sites that offer task {task} were not invited for it: "
             f"name them with --sites {','.join(joined)}, or invite them"
         )
+    if not named and (offering := [name for name in joined if name not in members]):
+        note(f"Not asked, because they offer task {task} without an invitation: {', '.join(offering)}. Use --sites.")
     # If all sites are suspended, all are chosen, so that the error below names the cause.
     chosen = named or [name for name in members if joined[name].suspended_at is None] or members
     if suspended := [name for name in chosen if joined[name].suspended_at is not None]:

@@ -81,9 +81,8 @@ def invite(
     names = [task.name if isinstance(task, Task) else read_task_name(format_task_argument(task)) for task in tasks]
     # This checks the arguments, and returns the account's number.
     number = check_invitation(sites, name, account, names)
-    if joined is not None and epsilon is not None:
-        raise UsageError(f"site {name} has joined, and all its tasks share its privacy budget: leave out --epsilon")
-    has_budget = epsilon is not None or bool(joined and joined.declared and joined.declared.budget)
+    # A site that has joined keeps its budget, whatever is proposed.
+    has_budget = epsilon is not None if joined is None else bool(joined.declared and joined.declared.budget)
     api = session.federation.outputs.api_url
     if api is None:
         raise NotDeployed(

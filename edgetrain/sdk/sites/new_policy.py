@@ -165,6 +165,8 @@ def _add_further_tasks(
         save_file(saved, given.model_dump_json(indent=2))
     add_tasks(file, text_of(sizes))
     say(f"Added {', '.join(further)} to the tasks in {file}.")
+    if invitation.epsilon not in (None, budget):
+        say(f"The invitation has proposed epsilon {invitation.epsilon:g}. The site's budget is unchanged.")
     if any(rules.read.named_persons for rules in policy.tasks.values()):
         say(f"Another task counts people. If one can have several rows in {further[0]}, set its person_column, too.")
     _explain_tasks(added, invitation, say)

@@ -223,7 +223,10 @@ class Sites:
         store = site_store(session)
         connection = session.connection
         chosen = choose_sites(
-            store, name, [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites
+            store,
+            name,
+            [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites,
+            session.reporter.note,
         )
         # A site in an AWS account has a function that wakes it for a question, and `row.wake` is its ARN. Invoking that
         # takes a Lambda client for its region. A site on a server has no such function.

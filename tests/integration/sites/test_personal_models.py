@@ -79,5 +79,7 @@ def test_a_site_keeps_its_personal_model_and_compares_it(api, tmp_path, monkeypa
     folder = sites[-1].model(result.run.run_id, save="with-shared", shared=shared)
     assert np.array_equal(edgetrain.predict(folder, NEW).values, whole)
     assert not np.array_equal(result.predict(NEW).values, whole)
+    fetched = sites[-1].model(save="fetched", personal=False)
+    assert np.array_equal(edgetrain.predict(fetched, NEW).values, edgetrain.predict(shared, NEW).values)
     assert not any(one.personal_metrics for one in result.run.rounds)
     assert f"edgetrain site model {result.run.run_id}" in result.report

@@ -38,8 +38,12 @@ def train(store, task: str, **options) -> np.ndarray:
     return own.predict(NEW).values
 
 
+def refuse_fetching():
+    raise UsageError("the shared model was asked for")
+
+
 def answer(store, run: str, shared: str | None = None) -> np.ndarray:
-    save_site_model(store, "west", run, Path("own"), shared and Path(shared), SILENT)
+    save_site_model(store, "west", run, Path("own"), Path(shared) if shared else refuse_fetching, SILENT)
     return edgetrain.predict("own", NEW).values
 
 
@@ -55,7 +59,7 @@ def test_trees_need_nothing_else_unless_an_earlier_release_has_stored_them(store
         answer(store, "prices", "rents")
 
     store.delete(list(store.versions(keys.own_model_spec("west", "prices"))))
-    with pytest.raises(UsageError, match=r"stored only the weights.*--shared"):
+    with pytest.raises(UsageError, match="the shared model was asked for"):
         answer(store, "prices")
     assert np.array_equal(answer(store, "prices", "prices"), wanted)
     with pytest.raises(UsageError, match="would replace the shared model"):
@@ -65,7 +69,7 @@ def test_trees_need_nothing_else_unless_an_earlier_release_has_stored_them(store
 @pytest.mark.tensorflow
 def test_a_network_needs_the_shared_models_folder(store):
     wanted = train(store, "prices", model="network")
-    with pytest.raises(UsageError, match=r"models download.*--shared"):
+    with pytest.raises(UsageError, match="the shared model was asked for"):
         answer(store, "prices")
     assert np.array_equal(answer(store, "prices", "prices"), wanted)
     assert not Path("own/report.html").exists()

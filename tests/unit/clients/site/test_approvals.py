@@ -75,6 +75,33 @@ def test_without_a_look_only_the_one_program_that_waits_is_approved(policy: Path
         site_of(policy).approve()
 
 
+def test_the_check_describes_the_program_that_was_last_offered_or_approved(policy: Path, monkeypatch) -> None:
+    def checked() -> tuple[str, bool]:
+        (task,) = site_of(policy).check().tasks
+        return task.program, any("sums" in note for note in task.notes)
+
+    offer(policy, NAMED)
+    assert checked() == (NAMED, False)
+    with monkeypatch.context() as online:
+        online.setattr(Site, "_fetch_spec", lambda *_: TREES)
+        site_of(policy).approve(FIRST)
+    assert checked() == (FIRST, True)
+    assert site_of(policy).approve() == FIRST
+    site_of(policy).withdraw(FIRST)
+    assert checked() == (NAMED, False)
+    site_of(policy).approve(FIRST)
+    offer(policy, SECOND)
+    assert checked() == (SECOND, False)
+
+
+def test_the_check_describes_a_program_that_the_owner_has_written_into_the_policy(policy: Path, monkeypatch) -> None:
+    offer(policy, NAMED)
+    policy.write_text(policy.read_text().replace(NAMED, FIRST))
+    assert site_of(policy).check().tasks[0].program == NAMED
+    monkeypatch.setattr(Site, "_fetch_spec", lambda *_: TREES)
+    assert site_of(policy).check().tasks[0].program == FIRST
+
+
 def test_an_approval_is_listed_until_it_is_withdrawn_and_both_are_logged(policy: Path) -> None:
     site = site_of(policy)
     site.approve(FIRST)

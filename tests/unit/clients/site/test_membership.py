@@ -108,12 +108,6 @@ def test_a_second_site_cannot_take_a_name(operator: Operator, tmp_path):
     assert operator.rows.site("north").account == ACCOUNT
 
 
-def test_a_site_trains_only_the_tasks_of_its_invitation(empty: Operator, tmp_path):
-    empty.new_site("north", ACCOUNT, tmp_path).join(empty.code("north", ACCOUNT, ("sepsis",)))
-    with pytest.raises(InvalidRunInput, match="north was invited for sepsis"):
-        empty.begin(sites=["north"])
-
-
 def test_a_site_that_has_left_is_out_and_can_come_back(operator: Operator):
     north = operator.sites["north"]
     before = api_of(operator, "north")

@@ -314,6 +314,10 @@ def test_an_invitation_lets_a_site_join(console: Console) -> None:
     (site,) = console.ask("GET", "/sites").json["sites"]
     assert (site["name"], site["state"], site["tasks"]) == ("north", "joined", ["toy", "later"])
     assert console.ask("POST", "/sites", wanted).error == "name_taken"
+    assert console.ask("POST", "/sites", {**wanted, "tasks": ["third"], "account": "1" * 12}).error == "name_taken"
+    assert console.ask("POST", "/sites", {**wanted, "tasks": ["third"]}).json["code"] is None
+    (site,) = console.ask("GET", "/sites").json["sites"]
+    assert (site["tasks"], site["invited"]) == (["toy", "later"], ["toy", "later", "third"])
     assert console.ask("POST", "/sites", {**wanted, "name": "south", "account": "12"}).error == "body_invalid"
     assert console.ask("POST", "/sites/north/revoke", {"confirm": "south"}).error == "not_confirmed"
     assert console.ask("POST", "/sites/north/revoke", {"confirm": "north"}).json["state"] == "left"
