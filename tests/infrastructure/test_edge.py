@@ -331,6 +331,11 @@ GRANTS = {
         *ANSWERS,
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} SITE-WORK#*" for action in ("GetItem", "PutItem", "Query")),
     },
+    "GetSiteModel": {
+        *reads("Models", "models/*", "programs/*"),
+        *reads("Runs", "runs/*/rounds/*/closed.json"),
+        *rows("GetItem", "RUNS", "SITES"),
+    },
     "AddSiteAnswer": {
         *(grant for grant in COUNTS_UPDATES if "OPEN#" not in grant),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} SITE-WORK#*" for action in ("GetItem", "BatchGetItem", "PutItem")),

@@ -207,6 +207,8 @@ class SiteTicket(Contract):
 class SharedModel(Contract):
     """The version that a run has published, for a site that has helped to train it."""
 
+    task: Identifier
+    version: int = Field(ge=1)
     manifest: str = Field(description="The version's manifest, as JSON.")
     # The names become those of files at the site, so none can lead out of a folder.
     files: dict[Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]*$")], TaskFile]

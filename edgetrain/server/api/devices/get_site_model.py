@@ -67,6 +67,8 @@ def get_site_model(
         files[keys.ARCHITECTURE_FILE] = architecture
     return fresh(
         SharedModel(
+            task=run.task,
+            version=manifest.version,
             manifest=catalogue.manifest_bytes(run.task, manifest.version).decode(),
             files={name: file_of(models, file) for name, file in files.items()},
         )

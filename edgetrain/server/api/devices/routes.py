@@ -250,7 +250,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         for_devices=True,
         query=queries.SiteModelQuery,
         # A `GET` is usually not recorded, but this one hands out a model's files.
-        records=Records(is_wanted=True),
+        records=Records(reply=("task", "version"), is_wanted=True),
         needs=Needs(
             function="Sites",
             variables=(MODELS, RUNS, STATE_TABLE),

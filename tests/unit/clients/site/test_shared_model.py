@@ -118,5 +118,6 @@ def test_a_file_with_other_content_is_not_saved(operator: Operator, tmp_path, mo
 
 @pytest.mark.parametrize("name", ["../site.toml", "/etc/passwd", "a/b", "..", ".hidden"])
 def test_an_operator_cannot_name_a_file_outside_the_folder(name):
-    with pytest.raises(ValidationError):
-        SharedModel(manifest="{}", files={name: TaskFile(url="https://files.example", sha256="0" * 64, size=0)})
+    file = TaskFile(url="https://files.example", sha256="0" * 64, size=0)
+    with pytest.raises(ValidationError, match="should match pattern"):
+        SharedModel(task="toy", version=1, manifest="{}", files={name: file})

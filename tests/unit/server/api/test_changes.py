@@ -73,14 +73,15 @@ def test_each_route_that_is_not_excepted_is_recorded_before_it_works(name: str) 
 
     recording.call(route, request)
     changes = recording.store.page(9).changes
-    if (key.startswith("GET ") and name != "DownloadModel") or name in NOT_RECORDED:
+    if (key.startswith("GET ") and name not in {"DownloadModel", "GetSiteModel"}) or name in NOT_RECORDED:
         assert changes == ()
         return
     (change,) = changes
     assert (change.action, change.at, change.result) == (name, utc(1000), "done")
     assert change.details.items() >= request.path.items()
     if name != "EnrolDevice":
-        assert (change.kind, change.who) == (("site", "north") if name == "RemoveSite" else ("person", "ada"))
+        is_of_site = name in {"RemoveSite", "GetSiteModel"}
+        assert (change.kind, change.who) == (("site", "north") if is_of_site else ("person", "ada"))
         assert [one.result for one in seen] == ["unknown"]
 
 

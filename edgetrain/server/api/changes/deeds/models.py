@@ -113,5 +113,6 @@ DEEDS: Final[dict[str, Callable[[Known], Deed]]] = {
     "HaltRollout": _halt,
     "CompareVersions": _compare,
     "DownloadModel": lambda known: Deed("download", "downloaded", known.version),
+    "GetSiteModel": lambda known: Deed("download", "downloaded", known.version),
     "ReviewFeedback": _review,
 }
