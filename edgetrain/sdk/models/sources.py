@@ -92,7 +92,7 @@ def _stage_published(federation: "Federation", manifest: Manifest, folder: Path)
 
 def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
     """Return the architecture that is stored with a version's program, if the version needs it."""
-    file = locate_architecture(models, manifest)
+    file = locate_architecture(models.find, manifest)
     return None if file is None else models.get(file.key)
 
 

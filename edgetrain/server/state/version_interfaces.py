@@ -19,7 +19,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface, read_served_interface
 from edgetrain.models.inference.versions import explain_unusable
-from edgetrain.storage.base import ObjectStore, find_record, parse_record, read_record
+from edgetrain.storage.base import ObjectStore, StoredObject, find_record, parse_record, read_record
 
 
 def find_live(models: ObjectStore, task: str) -> Manifest | None:
@@ -42,15 +42,15 @@ def read_version_spec(models: ObjectStore, task: str, version: int) -> TaskSpec:
     return read_record(models, keys.model_file(task, version, keys.SPEC_FILE), TaskSpec)
 
 
-def locate_architecture(models: ObjectStore, manifest: Manifest) -> StoredFile | None:
-    """Return the file with the architecture of a version's program.
+def locate_architecture(find: Callable[[str], StoredObject | None], manifest: Manifest) -> StoredFile | None:
+    """Return the file with the architecture of a version's program. `find` looks in ModelsBucket.
 
     Return None if there is none, or if the version's own files include an architecture or a Keras file.
     """
     program_id = manifest.lineage.program_id
     if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
         return None
-    found = models.find(keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE))
+    found = find(keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE))
     return None if found is None else StoredFile(key=found.key, sha256=found.sha256, size=found.size)
 
 

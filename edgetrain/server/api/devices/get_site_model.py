@@ -63,7 +63,7 @@ def get_site_model(
             code="version_closed",
         )
     files = {entry.name: StoredFile(key=entry.key, sha256=entry.sha256, size=entry.size) for entry in manifest.files}
-    if (architecture := locate_architecture(models, manifest)) is not None:
+    if (architecture := locate_architecture(models.find, manifest)) is not None:
         files[keys.ARCHITECTURE_FILE] = architecture
     return fresh(
         SharedModel(
