@@ -484,7 +484,7 @@ class Site:
             )
         download = self._fetch_shared(run)
         if save is None:
-            download.save_weights(place)
+            save_file(place, download.download_weights())
         else:
             save_model(download.open_source(), place, Format())
         manifest = download.manifest

@@ -11,7 +11,6 @@ from edgetrain import keys
 from edgetrain.clients.device.http import Http, verify_pieces
 from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.shared.audit import AuditLog
-from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import Manifest, SharedModel
 from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import SiteInvalid
@@ -34,9 +33,9 @@ class SharedDownload:
         """Return the whole model, as `save_model` takes it."""
         return ModelSource(self._stage, self._note, shared_manifest=self.manifest)
 
-    def save_weights(self, file: Path) -> None:
-        """Write only the weights."""
-        save_file(file, self._download(keys.WEIGHTS_FILE))
+    def download_weights(self) -> Iterator[bytes]:
+        """Return the pieces of the weights' file. It is checked after the last one."""
+        return self._download(keys.WEIGHTS_FILE)
 
     def _stage(self, folder: Path) -> None:
         stage_files(folder, ((name, b"".join(self._download(name))) for name in self._files), self.manifest)

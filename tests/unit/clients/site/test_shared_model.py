@@ -5,6 +5,7 @@ from pydantic import ValidationError
 
 from edgetrain import keys
 from edgetrain.clients.shared import layout
+from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import Manifest, PublishModelRequest, SharedModel, SiteStep, TaskFile
 from edgetrain.contracts.deletions import DeletionMark
 from edgetrain.contracts.versions import VersionAccess
@@ -112,7 +113,7 @@ def test_a_file_with_other_content_is_not_saved(operator: Operator, tmp_path, mo
     download = fetch(operator, "north")
     monkeypatch.setattr(operator, "pieces", lambda *_: iter([operator.model(0)]))
     with pytest.raises(ApiUnavailable, match="does not match its SHA-256"):
-        download.save_weights(tmp_path / "weights")
+        save_file(tmp_path / "weights", download.download_weights())
     assert not (tmp_path / "weights").exists()
 
 
