@@ -41,6 +41,7 @@ class Learned(StrEnum):
 
     CLASSES = "classes"
     NUMBERS = "numbers"
+    COUNTS = "counts"
     TAGS = "tags"
 
 

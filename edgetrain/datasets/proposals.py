@@ -216,7 +216,8 @@ def _format_learner(survey: TableSurvey) -> tuple[str, str]:
     """Return the imports and the settings of the survey's regression, or else of trees."""
     kind = "" if survey.classes or survey.flags else 'kind = "regression"\n'
     learner = survey.regression or Trees()
-    title, remarks = "Gradient-boosted trees. More rounds add more of them.", TREE_SETTINGS
+    title = "Gradient-boosted trees. More rounds add more of them."
+    remarks = TREE_SETTINGS
     if survey.regression is not None:
         title = "A regression. Each category is compared with the first of its values that has enough rows."
         remarks = {name: text for name, text in REGRESSION_SETTINGS.items() if name != "counts" or not survey.classes}
@@ -341,7 +342,8 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
         what = f"{len(survey.classes)} classes"
         other = "numbers"
     elif survey.regression is not None:
-        what, other = ("counts", "numbers") if survey.regression.counts else ("numbers", "counts")
+        what = "counts" if survey.regression.counts else "numbers"
+        other = "numbers" if survey.regression.counts else "counts"
     label = f"The label column is {survey.label}"
     content = f"It contains {what}, because {survey.why}"
     if survey.tags or survey.label_columns:

@@ -72,6 +72,14 @@ def new(
             show_default="asked in a terminal; else what the invitation proposes, or required",
         ),
     ] = None,
+    test_share: Annotated[
+        float | None,
+        typer.Option(
+            metavar="SHARE",
+            help="Share of your examples for the test set. With 0, a regression is fitted to all rows.",
+            show_default="0.2",
+        ),
+    ] = None,
     policy: Policy = POLICY,
     data_dir: Path | None,
 ) -> None:
@@ -95,6 +103,7 @@ def new(
         named if is_named else data[0],
         policy,
         epsilon=chosen_budget(epsilon),
+        test_share=test_share,
         data_dir=data_dir,
         progress=console,
     ).policy

@@ -158,6 +158,7 @@ def first_policy(
     *,
     epsilon: float | None = None,
     sizes: Mapping[str, int] | None = None,
+    read: SiteData | None = None,
 ) -> str:
     """Return the text of a new policy for an invitation, with comments for its owner.
 
@@ -168,6 +169,7 @@ def first_policy(
         data_key: the KMS key or keys with which the data are encrypted.
         epsilon: the budget `max_example_epsilon`, if the owner wants one.
         sizes: the `declared_examples` of the tasks whose data could be counted.
+        read: has the tasks' `test_share`.
     """
     # A budget would not cover exact metrics or statistics.
     shares: tuple[Share, ...] = ("metrics", "statistics") if epsilon is None else ("noisy_metrics",)
@@ -191,7 +193,7 @@ def first_policy(
             else [f"max_example_epsilon = {epsilon!r}".removesuffix(".0")]
         ),
     ]
-    rules = TaskPolicy(mask_keeper=invitation.mask_keeper, min_sites=2, shares=shares)
+    rules = TaskPolicy(mask_keeper=invitation.mask_keeper, min_sites=2, shares=shares, read=read or SiteData())
     for name in invitation.tasks:
         size = () if epsilon is None else _declare_size((sizes or {}).get(name))
         lines += _write_task(invitation, name, data[name], rules, size, has_budget=epsilon is not None)
@@ -199,7 +201,12 @@ def first_policy(
 
 
 def write_further_tasks(
-    policy: SitePolicy, invitation: Invitation, invitation_file: str, data: Mapping[str, str], sizes: Mapping[str, int]
+    policy: SitePolicy,
+    invitation: Invitation,
+    invitation_file: str,
+    data: Mapping[str, str],
+    sizes: Mapping[str, int],
+    read: SiteData,
 ) -> str:
     """Return the text that adds the tasks in `data` to a policy. The arguments are those of `first_policy`.
 
@@ -211,6 +218,7 @@ def write_further_tasks(
     usual_shares: tuple[Share, ...] = ("noisy_metrics",) if has_budget else ("metrics", "statistics")
     rules = TaskPolicy(
         invitation=invitation_file,
+        read=read,
         min_examples=max(task.min_examples for task in (usual, *present)),
         min_steps=max(task.min_steps for task in (usual, *present)),
         min_sites=max(task.min_sites for task in (usual, *present)),

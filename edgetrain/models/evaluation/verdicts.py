@@ -128,7 +128,7 @@ def _name_remedy(learner: str | None, passes: str, *, has_declined: bool) -> str
     if learner == Trees.name:
         rows = 2 * limits.MIN_GROUP
         return f"{longer}other settings of `Trees` in the task's file (a split needs {rows} training rows)"
-    return "other columns, or `--model trees`, which finds curves" if learner == Regression.name else "more examples"
+    return "other columns, or trees, which also find curves" if learner == Regression.name else "more examples"
 
 
 def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict | None:

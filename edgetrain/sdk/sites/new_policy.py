@@ -36,6 +36,7 @@ from edgetrain.common.entrances import is_command_running
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import OWNER_ONLY, describe_write_error, replace_file, save_file, stage_file
 from edgetrain.contracts import Invitation, SitePolicy
+from edgetrain.contracts.sites.data import SiteData
 from edgetrain.errors import EdgetrainError, SiteInvalid
 from edgetrain.sdk.sites.checking import suggest_size
 from edgetrain.sdk.sites.data_keys import SAMPLE, as_setting, find_kms_keys
@@ -57,6 +58,7 @@ def accept_invitation(
     data_dir: Path,
     say: Callable[[str], None],
     epsilon: Epsilon = None,
+    test_share: float | None = None,
 ) -> None:
     """Write the policy for an invitation, and the invitation itself if it is not a file.
 
@@ -66,7 +68,7 @@ def accept_invitation(
     embedded cloud, in case the site's account is there. `say` gets the sentences for the owner.
 
     `epsilon` is the privacy budget for each example. None takes the invitation's proposal, and False means no budget. A
-    function gets the proposal, and returns the budget or None.
+    function gets the proposal, and returns the budget or None. `test_share` is that of the invitation's tasks.
 
     Raises:
         SiteInvalid: the invitation is invalid or has expired, `data` or `epsilon` does not fit, nobody has chosen a
@@ -75,10 +77,13 @@ def accept_invitation(
     invitation = given if isinstance(given, Invitation) else read_invitation(given)
     check_current(invitation, now)
     check_api_url(invitation.api)
+    if test_share is not None and not 0 <= test_share < 1:
+        raise SiteInvalid(f"the share for the test set is {test_share}: expected 0 or more, and less than 1")
+    read = SiteData() if test_share is None else SiteData(test_share=test_share)
     if invitation.code is None:
-        _add_further_tasks(given, invitation, data, file, data_dir, say, epsilon)
+        _add_further_tasks(given, invitation, data, file, data_dir, say, epsilon, read)
     else:
-        _write_first_policy(given, invitation, data, file, data_dir, say, epsilon)
+        _write_first_policy(given, invitation, data, file, data_dir, say, epsilon, read)
 
 
 def _write_first_policy(
@@ -89,6 +94,7 @@ def _write_first_policy(
     data_dir: Path,
     say: Callable[[str], None],
     epsilon: Epsilon,
+    read: SiteData,
 ) -> None:
     saved = given if isinstance(given, Path) else file.with_name(f"{invitation.name}.json")
     places = _locate_data(invitation, invitation.tasks, data, file.parent)
@@ -108,7 +114,7 @@ def _write_first_policy(
     # The policy names the invitation's file relative to its own folder.
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
     # The policy is made twice. A first one says how to read the data, and the final one adds their sizes and keys.
-    text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget))
+    text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget), read=read)
     policy = policy_of(tomllib.loads(text_of()), "the new policy")
     # The sizes become `declared_examples`. Only a site in an AWS account has KMS keys to look for.
     sizes = _count_sizes(policy, invitation, file.parent, data_dir, say) if budget else {}
@@ -136,6 +142,7 @@ def _add_further_tasks(
     data_dir: Path,
     say: Callable[[str], None],
     epsilon: Epsilon,
+    read: SiteData,
 ) -> None:
     """Add the invitation's new tasks to the policy in `file`. All its other settings stay, and so do its budgets."""
     if not file.exists():
@@ -157,7 +164,7 @@ def _add_further_tasks(
     places = _locate_data(invitation, further, data, file.parent)
     saved = given if isinstance(given, Path) else file.with_name(f"{invitation.name}.{further[0]}.json")
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
-    text_of = partial(write_further_tasks, policy, invitation, beside, places)
+    text_of = partial(write_further_tasks, policy, invitation, beside, places, read=read)
     # This is the site with only the further tasks, so that the data of the others are not read.
     added = policy_of(policy.model_dump(exclude_unset=True) | tomllib.loads(text_of({})), f"{file} is unchanged")
     sizes = _count_sizes(added, invitation, file.parent, data_dir, say) if budget else {}

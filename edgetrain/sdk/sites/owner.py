@@ -690,6 +690,7 @@ def new_site(
     file: str | Path = POLICY_FILE,
     *,
     epsilon: float | Literal[False] | Callable[[float | None], float | None] | None = None,
+    test_share: float | None = None,
     data_dir: str | Path | None = None,
     progress: bool | Reporter = True,
 ) -> Site:
@@ -707,6 +708,7 @@ def new_site(
         epsilon: The privacy budget for each example. False: no budget, so that the operator can reconstruct rows.
             It is required unless the invitation proposes one, or the site has joined.
             A function gets the proposal, and returns the budget or None.
+        test_share: The share of the examples that are held out for testing. Default: 0.2. With 0, all rows are fitted.
         data_dir: See `open_site`.
         progress: See `open_site`.
 
@@ -722,5 +724,6 @@ def new_site(
         choose_data_dir(data_dir),
         choose_reporter(progress).note,
         epsilon,
+        test_share,
     )
     return open_site(file, data_dir=data_dir, progress=progress)

@@ -27,7 +27,8 @@ MODELS = {
     "forecasts": [*DESCRIPTIONS],
     "boxes": [*get_task("detection").models()],
 }
-TARGETS = [target.value for target in Learned]
+#: The data of the matrix have no tags or counts.
+TARGETS = [Learned.CLASSES.value, Learned.NUMBERS.value]
 #: Browsers have their own runtime, which tests/e2e/ covers.
 PLACES = ["simulation", *(kind for kind in get_args(ClientKind) if kind != "browser")]
 #: Each protection with its option.

@@ -64,7 +64,8 @@ class RegressionLearner(ForestLearner):
         super().__init__(spec)
         self.design = Design(spec, self.objective.outputs, marks_gaps=self.settings.gaps == "mark")
         self._newton = Newton(self.design, self.family, self.settings.robust)
-        terms, scores = len(self.design.terms), self.objective.outputs
+        terms = len(self.design.terms)
+        scores = self.objective.outputs
         if terms * scores > MAX_WEIGHTS:
             raise TaskInvalid(
                 f"task {spec.task!r} would have {terms * scores:,} coefficients, one for each number and category"

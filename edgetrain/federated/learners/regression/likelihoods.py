@@ -131,7 +131,8 @@ def _differentiate_cox(terms: Float64, y: Float64, counted: Float64, weights: Fl
     of_ties = terms_at_risk * sum_events(1, 2) - terms_ended * sum_events(2, 2)
     information = _sum_squares(terms, expected) - of_all @ terms_at_risk.T + of_ties @ terms_ended.T
     means = _pad((terms_at_risk * sum_events(0, 1) - terms_ended * sum_events(1, 1)) / event_weight)
-    running, of_ties = _pad(of_all.cumsum(1)), _pad(of_ties)
+    running = _pad(of_all.cumsum(1))
+    of_ties = _pad(of_ties)
 
     def influence(rows: slice) -> Float64:
         at_event = (counted * is_event)[rows] * means.take(reached[rows], 1)

@@ -200,7 +200,8 @@ class Newton:
     def _add_estimates(self, fit: Fit, weights: Float64, inverse: Float64, totals: Totals, gain: float) -> Fit:
         """Return the fit with the coefficients in the columns' own units, and with their standard errors."""
         is_estimated = (fit.state == State.ESTIMATED).T.ravel()
-        rows, sources = fit.summary.rows, fit.summary.sources
+        rows = fit.summary.rows
+        sources = fit.summary.sources
         freedom = rows - len(inverse)
         own_units = self.design.get_own_units()
         # Each column of `effects` says how one coefficient in its own unit changes with the gradient.

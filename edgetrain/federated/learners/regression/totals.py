@@ -80,7 +80,7 @@ class Totals:
         for field in fields(self):
             shape = np.shape(getattr(self, field.name))
             size = math.comb(shape[0] + 1, 2) if len(shape) == 2 else math.prod(shape)
-            part, values = values[:size], values[size:]
+            part, values = np.split(values, [size])
             if len(shape) == 2:
                 matrix = getattr(self, field.name)
                 upper = np.triu_indices(shape[0])

@@ -61,6 +61,16 @@ CASES = [
         draft({"base_version": 1}, task={"learner": LearnerSpec(name="linear", sums=1, max_term=1, rounds=1)}),
         "(--base-version) does not apply",
     ),
+    *(
+        (draft(fields, task={"learner": LearnerSpec(name="regression", sums=1, max_term=1, rounds=1)}), words)
+        for fields, words in [
+            ({"base_version": 1}, "it is fitted to this run's rows alone"),
+            ({"keep": "best"}, "(--keep) does not apply"),
+            ({"patience": 2}, "(--patience) does not apply"),
+            ({"target": {"metric": "accuracy", "value": 0.5}}, "(--target) does not apply"),
+            ({"personal": True}, "one table of coefficients"),
+        ]
+    ),
     (draft({"personal": True}, task=TRAINER), "--personal is for Keras models and trees"),
     (draft(DEVICES, place="simulation"), "cannot take part in a simulation"),
     (draft({"promote": True}, place="simulation"), "promote: expected none in a simulation"),
