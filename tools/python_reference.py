@@ -24,8 +24,8 @@ HEAD: Final = """\
 types of records, such as [a run's input](run-input.md). `make generate` writes this page from the docstrings."""
 #: The names below `edgetrain`, by the heading of their section.
 SECTIONS: Final = {
-    "Simulate": "partition datasets.load datasets.Dataset simulate Result predict Predictions evaluate export encode "
-    "encode_columns RunOptions DataOptions",
+    "Simulate": "partition datasets.load datasets.Dataset simulate Result predict Predictions "
+    "models.inference.explanations.Explanation evaluate export encode encode_columns RunOptions DataOptions",
     "Deployments": "connect up down Deployment Run Training",
     "Parts of a deployment": "sdk.models.public.Models sdk.privacy.public.Privacy sdk.fleet.public.Devices "
     "sdk.sites.public.Sites sdk.schedules.public.Schedules "

@@ -53,6 +53,9 @@ def predict(
         Path | None, typer.Option(metavar="FILE", help="File for the predictions.", show_default="standard output")
     ] = None,
     threshold: ThresholdOption = None,
+    explain: Annotated[
+        bool, typer.Option("--explain", help="Add each column's contribution to the answer. For trees and regressions.")
+    ] = False,
     options: DataOptions,
     deployment: "Deployment",
     as_json: bool,
@@ -72,6 +75,7 @@ def predict(
     from edgetrain.common.whole_files import check_writable, save_file
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
+    from edgetrain.sdk.models.explanation_columns import describe_reference
 
     paths = [from_home(path) for path in inputs or ()]
     if table is not None:
@@ -94,11 +98,13 @@ def predict(
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
     batches: Iterable[predictions.Predictions]
     if is_folder:
-        batches = predictions.predict_in_batches(folder, rows, threshold or None)
+        batches = predictions.predict_in_batches(folder, rows, threshold or None, explain=explain)
     else:
         # The user may have mistyped a folder, so an error about the task also says that there is no such folder.
         with naming_missing_folder(model):
-            batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
+            batches = deployment.models.predict_in_batches(
+                model, rows, version=version, thresholds=threshold or None, explain=explain
+            )
     if as_json:
         # One JSON document needs all answers in memory.
         joined = predictions.join_predictions(batches)
@@ -113,6 +119,8 @@ def predict(
             text = io.StringIO()
             batch.write(text, header=index == 0)
             _append(spool, text.getvalue())
+            if index == 0 and batch.explanation is not None:
+                notes[describe_reference(batch.explanation)] = None
             notes |= dict.fromkeys(batch.notes)
         for note in notes:
             console.note(shortened(note))

@@ -187,6 +187,11 @@ class Device:
         Raises:
             UsageError: No version has arrived yet, or the input is invalid.
         """
+        if "explain" in options:
+            raise UsageError(
+                "explain= needs a model's weights, which a device does not install: "
+                "leave it out, or give `edgetrain.predict` the folder of a downloaded version"
+            )
         if options:
             rows = attach_options(rows, options)
         with self._lock:

@@ -8,12 +8,14 @@ encode its input differently, so the work starts again if another one answers.
 """
 
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.errors import ModelNotFound, ServiceBusy
 from edgetrain.models.evaluation.verdicts import find_rare_class
+from edgetrain.models.inference.explanations import Explainer
 from edgetrain.sdk.models.predictions import (
     Predictions,
     answer_in_batches,
@@ -31,12 +33,18 @@ ATTEMPTS: Final = 3
 
 
 def predict_at_endpoint(
-    models: ObjectStore, endpoints: SageMakerEndpoints, task: str, data: Any, thresholds: Any = None
+    models: ObjectStore,
+    endpoints: SageMakerEndpoints,
+    task: str,
+    data: Any,
+    thresholds: Any = None,
+    *,
+    explain: bool = False,
 ) -> Predictions:
     """Return the answers of a task's live version.
 
     They all come from one version. `data` and `thresholds` have the forms that `edgetrain.predict` takes. The
-    thresholds are applied here, and not at the endpoint. `models` is ModelsBucket.
+    thresholds are applied here, and not at the endpoint, and so is `explain`. `models` is ModelsBucket.
 
     Raises:
         ModelNotFound: no version has been promoted.
@@ -50,17 +58,23 @@ def predict_at_endpoint(
         raise ModelNotFound(str(not_promoted(task)))
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
-        model = ServedModel(models, endpoints, task, version, read_served_description(models, task, version))
+        spec = read_served_description(models, task, version)
+        model = ServedModel(models, endpoints, task, version, spec)
+        explainer = Explainer(spec, model.encoder, partial(_read_file, models, task, version)) if explain else None
         manifest_key = keys.model_file(task, version, keys.MANIFEST_FILE)
         manifest = None if thresholds is None else find_record(models, manifest_key, Manifest)
         # A single number as threshold belongs to the rare class.
         rare = None if manifest is None else find_rare_class(manifest)
         ask = replace_answers_thresholds(model.answer, model.interface, thresholds, rare)
         try:
-            return replace(join_predictions(answer_in_batches(model.encoder, data, ask)), version=version)
+            return replace(join_predictions(answer_in_batches(model.encoder, data, ask, explainer)), version=version)
         except OtherVersion as other:
             version = other.version
     raise ServiceBusy(f"the live version of task {task} keeps changing: try again", code="endpoint_busy")
+
+
+def _read_file(models: ObjectStore, task: str, version: int, name: str) -> bytes:
+    return models.get(keys.model_file(task, version, name))
 
 
 def read_served_description(models: ObjectStore, task: str, version: int) -> DetectorSpec | TaskSpec:

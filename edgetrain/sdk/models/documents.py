@@ -12,6 +12,7 @@ from edgetrain.contracts.listed.versions import Version
 from edgetrain.contracts.verdicts import Comparison, Verdict
 
 if TYPE_CHECKING:
+    from edgetrain.models.inference.explanations import Explanation
     from edgetrain.sdk.models.predictions import Predictions
 
 
@@ -175,6 +176,33 @@ class HeadPredictionsDocument(Document):
     classes: tuple[str, ...] | None
 
 
+class ExplanationDocument(Document):
+    """Each column's contribution to each answer: its Shapley value, measured from the `reference` row."""
+
+    columns: tuple[str, ...]
+    labels: tuple[str, ...] = Field(description="The second of two classes, or else each class, label or number.")
+    scale: str = Field(description="`log_odds`, `logit`, `value`, `log_rate` or `log_hazard_ratio`.")
+    reference: dict[str, str | float | None]
+    base: list[float] = Field(description="For each label, the answer for the reference, before any clipping.")
+    contributions: list[list[list[float]]] = Field(description="For each row, column and label.")
+    clipping: list[list[float]] | None = optional("For each row and label, what has raised a negative answer to 0.")
+    totals: list[list[float]] = Field(description="For each row and label, their sum: the answer on the `scale`.")
+
+    @classmethod
+    def from_result(cls, found: "Explanation") -> Self:
+        """Return the document of a result."""
+        return cls(
+            columns=found.columns,
+            labels=found.labels,
+            scale=found.scale,
+            reference=found.reference,
+            base=found.base.tolist(),
+            contributions=found.contributions.tolist(),
+            clipping=None if found.clipping is None else found.clipping.tolist(),
+            totals=found.totals.tolist(),
+        )
+
+
 class PredictionsDocument(Document):
     """`edgetrain predict --json`."""
 
@@ -205,6 +233,7 @@ class PredictionsDocument(Document):
     heads: dict[str, HeadPredictionsDocument] | None = optional(
         "If the model has several outputs: the answers of each."
     )
+    explanation: ExplanationDocument | None = optional("With `--explain`.")
 
     @classmethod
     def from_result(cls, found: "Predictions") -> Self:
@@ -217,7 +246,8 @@ class PredictionsDocument(Document):
         # Each field of this document must be an attribute of `Predictions`. Arrays and objects become lists.
         fields = {name: getattr(found, name) for name in cls.model_fields}
         plain = {"values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
-        return cls(**{**fields, **plain, "heads": heads or None})
+        explanation = None if found.explanation is None else ExplanationDocument.from_result(found.explanation)
+        return cls(**{**fields, **plain, "heads": heads or None, "explanation": explanation})
 
 
 #: Name of the schema's file -> the document.

@@ -68,6 +68,7 @@ class PredictionMethods:
         data: "RowsLike",
         *,
         thresholds: "ThresholdsLike | None" = None,
+        explain: bool = False,
         **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
         """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
@@ -80,6 +81,7 @@ class PredictionMethods:
             data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array,
                 images' files or bytes, or a folder.
             thresholds: As in `edgetrain.predict`.
+            explain: As in `edgetrain.predict`. The contributions are computed here, from the live version's weights.
             **options: The data options of `edgetrain.predict`.
 
         Raises:
@@ -92,9 +94,9 @@ class PredictionMethods:
         name = self._session.resolve_task_name(task)
         self._check_endpoint(name)
         # `attach_options` combines the data with the keywords into one `DataOptions`, if there are any keywords.
-        return predict_at_endpoint(
-            self._session.federation.models, self._session.endpoints, name, attach_options(data, options), thresholds
-        )
+        rows = attach_options(data, options)
+        models = self._session.federation.models
+        return predict_at_endpoint(models, self._session.endpoints, name, rows, thresholds, explain=explain)
 
     def _check_endpoint(self, task: str) -> None:
         if not self._session.federation.outputs.has_endpoint(task):

@@ -21,6 +21,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import decide_classes
 from edgetrain.errors import ExtraMissing
 from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD
+from edgetrain.sdk.models.explanation_columns import list_explanation_columns, make_unique
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions
@@ -104,6 +105,9 @@ def make_frame(predictions: "Predictions") -> Any:
         columns |= {f"{name}_{title}": cells for title, cells in _make_answer_columns(head).items()}
     if not predictions.heads:
         columns |= _make_answer_columns(predictions)
+    if explaining := list_explanation_columns(predictions):
+        titles, cells = zip(*explaining, strict=True)
+        columns |= dict(zip(make_unique(titles, columns), cells, strict=True))
     # A DataFrame that was given keeps its index. Rows that are neither windows nor named by files get their line
     # numbers.
     index = predictions.row_index

@@ -17,7 +17,7 @@ import re
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TextIO, Unpack
 
@@ -47,11 +47,13 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.evaluation.probabilities import RATIO_RULE
 from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.explanations import Explainer, Explanation, join_explanations
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.models.array_operations import ArrayOperations
-from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files
+from edgetrain.sdk.models.explanation_columns import list_explanation_columns, make_unique
+from edgetrain.sdk.models.folder_checks import FOR_PREDICTIONS, check_model_files, make_changed_error
 from edgetrain.sdk.models.head_predictions import list_head_columns, split_predictions
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.prediction_arrays import make_array, make_frame
@@ -103,6 +105,7 @@ class Predictions(ArrayOperations):
             or several joined by `/`.
         row_index: The labels of the answered rows in the DataFrame that was given, if each row has one answer.
         model: On a device, whether the version's `shared` model has answered, or the device's `personal` one.
+        explanation: With `explain=True`, each column's contribution to each answer.
     """
 
     labels: tuple[str, ...]
@@ -122,6 +125,7 @@ class Predictions(ArrayOperations):
     outputs: tuple[Head, ...] = field(default=(), repr=False)
     series: tuple[str, ...] | None = None
     model: Literal["shared", "personal"] | None = None
+    explanation: Explanation | None = None
 
     def __len__(self) -> int:
         return len(self.values)
@@ -179,7 +183,7 @@ class Predictions(ArrayOperations):
 
         It has the index of the DataFrame that was given, so `frame.join(...)` is right even if rows were left out.
         The rows of a file have their `line`. Images and windows have columns for their files, series and times.
-        Several numbers are in `prediction_LABEL`.
+        Several numbers are in `prediction_LABEL`. An explanation adds the same columns as in `write`.
 
         Raises:
             ExtraMissing: pandas is not installed.
@@ -194,6 +198,8 @@ class Predictions(ArrayOperations):
 
         If each step has a class or numbers, it has a row. A detector has a row for each object, or an empty one for an
         image without any.
+
+        An explanation adds `scale`, `base`, `contribution_COLUMN` for each column, and their `total`.
 
         Args:
             file: An open text file.
@@ -237,13 +243,14 @@ class Predictions(ArrayOperations):
         if self.outputs:
             titles, cells = zip(*list_head_columns(self), strict=True)
             yield [*leading, *map(_as_text, titles)]
-            texts = (map(_as_text if one.dtype == object else "{:.7g}".format, one.tolist()) for one in cells)
-            yield from zip(*leading.values(), *texts, strict=True)
+            yield from zip(*leading.values(), *map(_format_cells, cells), strict=True)
             return
         if self.values.ndim == 2:  # rows, labels
-            yield [*leading, *labels]
-            columns = (map("{:.7g}".format, column) for column in self.values.T.tolist())
-            yield from zip(*leading.values(), *columns, strict=True)
+            header = [*leading, *labels]
+            explaining = list_explanation_columns(self)
+            yield [*header, *make_unique((_as_text(title) for title, _ in explaining), header)]
+            columns = [*self.values.T, *(column for _, column in explaining)]
+            yield from zip(*leading.values(), *map(_format_cells, columns), strict=True)
             return
         has_classes = self.kind != "regression"
         yield [*leading, "step", *(["prediction"] if has_classes else []), *labels]
@@ -261,6 +268,7 @@ def predict(
     rows: "RowsLike",
     *,
     thresholds: "ThresholdsLike | None" = None,
+    explain: bool = False,
     **options: "Unpack[PredictOptions]",
 ) -> Predictions:
     """Apply a model to new rows, arrays, images, logs or sounds, on this machine.
@@ -276,23 +284,29 @@ def predict(
         thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for
             the rare one of two classes. The classes that are left out share the rest of 1 in their present proportions.
             The largest probability / threshold wins.
+        explain: Add each column's contribution to each answer, as `explanation`. This is for trees and regressions.
         **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
 
     Raises:
         UsageError: The folder has no model, the model does not take such input,
             or a column is missing or has an invalid cell.
     """
-    return join_predictions(predict_in_batches(model, attach_options(rows, options), thresholds))
+    return join_predictions(predict_in_batches(model, attach_options(rows, options), thresholds, explain=explain))
 
 
 def predict_in_batches(
-    model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None
+    model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
 ) -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
     predictor, folder, version = open_predictor(model)
     if version is None:
-        return _predict_opened(predictor, folder, version, rows, thresholds)
+        return _predict_opened(predictor, folder, version, rows, thresholds, explain=explain)
     # Only a device's folder gives a version.
+    if explain:
+        raise UsageError(
+            f"--explain needs a model's weights, which the device in {model} does not install: "
+            "leave it out, or explain the folder of `edgetrain models download`"
+        )
     return _predict_as_device(predictor, folder, version, rows, thresholds)
 
 
@@ -320,7 +334,13 @@ def _predict_as_device(
 
 
 def _predict_opened(
-    predictor: Predictor, folder: Path, version: int | None, rows: "RowsLike", thresholds: "ThresholdsLike | None"
+    predictor: Predictor,
+    folder: Path,
+    version: int | None,
+    rows: "RowsLike",
+    thresholds: "ThresholdsLike | None",
+    *,
+    explain: bool = False,
 ) -> Iterator[Predictions]:
     """Yield the batches of a loaded model, each with the `version`."""
     # A single number as threshold belongs to the rarer of two classes, which only the manifest shows.
@@ -328,8 +348,17 @@ def _predict_opened(
     if thresholds is not None and (manifest := read_folder_manifest(folder)) is not None:
         rare = find_rare_class(manifest)
     answer = replace_answers_thresholds(predictor.answer_examples, predictor.interface, thresholds, rare)
-    batches = answer_in_batches(predictor.encoder, rows, answer)
+    explainer = Explainer(predictor.spec, predictor.encoder, partial(_read_model_file, folder)) if explain else None
+    batches = answer_in_batches(predictor.encoder, rows, answer, explainer)
     return (replace(batch, version=version) for batch in batches)
+
+
+def _read_model_file(folder: Path, name: str) -> bytes:
+    """Return a file that a folder may lack although its model has loaded."""
+    try:
+        return (folder / name).read_bytes()
+    except OSError as error:
+        raise make_changed_error(folder / name) from error
 
 
 def open_predictor(model: str | Path) -> tuple[Predictor, Path, int | None]:
@@ -417,25 +446,25 @@ def _find_model_folder(model: str | Path) -> Path:
 
 
 def predict_from_files(
-    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None
+    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
 ) -> Predictions:
     """Do the same as `predict` with a version's files in memory."""
-    return join_predictions(predict_batches_from_files(files, rows, thresholds))
+    return join_predictions(predict_batches_from_files(files, rows, thresholds, explain=explain))
 
 
 def predict_batches_from_files(
-    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None
+    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None, *, explain: bool = False
 ) -> Iterator[Predictions]:
     """Do the same as `predict_in_batches` with a version's files in memory."""
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         for name, body in files.items():
             Path(folder, name).write_bytes(body)
         found = _find_model_folder(folder)
-        yield from _predict_opened(_load_predictor(found), found, None, rows, thresholds)
+        yield from _predict_opened(_load_predictor(found), found, None, rows, thresholds, explain=explain)
 
 
 def answer_in_batches(
-    encoder: InputEncoder, data: Any, answer: Callable[[EncodedInputs], Answers]
+    encoder: InputEncoder, data: Any, answer: Callable[[EncodedInputs], Answers], explainer: Explainer | None = None
 ) -> Iterator[Predictions]:
     """Read and encode an input, and yield what `answer` gives for each batch, with its place in the input.
 
@@ -482,6 +511,7 @@ def answer_in_batches(
                 kind=interface.kind,
                 outputs=interface.heads or (),
                 series=times.get("series"),
+                explanation=None if explainer is None else explainer.explain(named),
             )
             if first_has_series is None:
                 first_has_series = held.series is not None
@@ -526,6 +556,7 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
         for name in ("classes", "files", "objects", "starts", "ends", "at", "series")
     }
     index = batches[0].row_index
+    explanations = [batch.explanation for batch in batches if batch.explanation is not None]
     return replace(
         batches[0],
         row_index=None if index is None else index.append([batch.row_index for batch in batches[1:]]),
@@ -533,8 +564,18 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
         lines=np.concatenate([batch.lines for batch in batches]),
         # Each note is kept once. A note may be a subclass of `str` with a code for programs, which `str` drops.
         notes=tuple(dict.fromkeys(str(note) for batch in batches for note in batch.notes)),
+        explanation=join_explanations(explanations) if explanations else None,
         **by_row,
     )
+
+
+def _format_cells(column: Array) -> Iterator[str]:
+    """Return a column of names or numbers as the cells of a CSV file."""
+    cells = column.tolist()
+    if column.dtype != object:
+        return map("{:.7g}".format, cells)
+    escaped = {name: _as_text(name) for name in {*cells}}
+    return (escaped[name] for name in cells)
 
 
 def _as_text(text: str) -> str:

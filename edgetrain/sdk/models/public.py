@@ -155,6 +155,7 @@ class Models:
         *,
         version: int | None = None,
         thresholds: "ThresholdsLike | None" = None,
+        explain: bool = False,
         **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
         """Apply a version to raw input, on this machine, as `edgetrain.predict` does.
@@ -164,11 +165,15 @@ class Models:
             rows: The input, as for `edgetrain.predict`.
             version: The version's number. Default: the newest.
             thresholds: As in `edgetrain.predict`.
+            explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.sdk.models.predictions import join_predictions
 
-        return join_predictions(self.predict_in_batches(task, rows, version=version, thresholds=thresholds, **options))
+        batches = self.predict_in_batches(
+            task, rows, version=version, thresholds=thresholds, explain=explain, **options
+        )
+        return join_predictions(batches)
 
     def predict_in_batches(
         self,
@@ -177,6 +182,7 @@ class Models:
         *,
         version: int | None = None,
         thresholds: "ThresholdsLike | None" = None,
+        explain: bool = False,
         **options: "Unpack[PredictOptions]",
     ) -> Iterator["Predictions"]:
         """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory.
@@ -186,6 +192,7 @@ class Models:
             rows: The input, as for `edgetrain.predict`.
             version: The version's number. Default: the newest.
             thresholds: As in `edgetrain.predict`.
+            explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.contracts import TaskSpec
@@ -215,7 +222,7 @@ class Models:
             if keys.SPEC_FILE in files and parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec).is_standalone:
                 files |= fetch_version_files(self._session.federation, manifest, [keys.WEIGHTS_FILE])
         files = {**files, keys.MANIFEST_FILE: manifest.model_dump_json().encode()}
-        batches = predict_batches_from_files(files, rows, thresholds)
+        batches = predict_batches_from_files(files, rows, thresholds, explain=explain)
         return (replace(batch, version=manifest.version) for batch in batches)
 
     def choose_thresholds(

@@ -387,13 +387,19 @@ class Result:
         return personalize(shared, self._client, lambda _: self._trained, describe)
 
     def predict(
-        self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
+        self,
+        rows: "RowsLike",
+        *,
+        thresholds: "ThresholdsLike | None" = None,
+        explain: bool = False,
+        **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
         """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`.
 
         Args:
             rows: The input, as for `edgetrain.predict`.
             thresholds: As in `edgetrain.predict`.
+            explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
@@ -411,7 +417,7 @@ class Result:
         # The prediction gets the files of a version in memory, by their names. A trainer's are exported once.
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
-            return predict_from_files(self._runnable | self._reference, rows, thresholds)
+            return predict_from_files(self._runnable | self._reference, rows, thresholds, explain=explain)
         if self._frozen is None:
             raise UsageError(f"this version of task {self._spec.task} has no {keys.MODEL_FILE}")
         files = {
@@ -421,9 +427,9 @@ class Result:
         }
         if self._spec.is_standalone:  # a forest's tensors are passed in the file of weights
             files[keys.WEIGHTS_FILE] = encode(self._trained)
-        return predict_from_files(
-            files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows, thresholds
-        )
+        if self._detector is not None:
+            files[keys.DETECTOR_FILE] = self._detector
+        return predict_from_files(files, rows, thresholds, explain=explain)
 
     def plot(self, path: str | Path | None = None) -> "Figure":
         """Draw the task's score and the losses by round. A notebook shows the returned figure.

@@ -1,0 +1,71 @@
+"""An explanation as the further columns of a CSV file or a DataFrame, and its reference as a sentence."""
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import decide_classes
+
+if TYPE_CHECKING:
+    from edgetrain.models.inference.explanations import Explanation
+    from edgetrain.sdk.models.predictions import Predictions
+
+#: The words for each scale, around a label.
+SCALE_WORDS: Final = {
+    "log_odds": "log odds of {}",
+    "logit": "logit of {}",
+    "value": "value of {}",
+    "log_rate": "log rate of {}",
+    "log_hazard_ratio": "log hazard ratio",
+}
+
+
+def list_explanation_columns(predictions: "Predictions") -> list[tuple[str, Array]]:
+    """Return the titles and cells of the explanation, if there is one.
+
+    Of several classes, each row explains the one that was answered. Several labels or numbers each get all columns,
+    whose titles then begin with the label.
+    """
+    if (explanation := predictions.explanation) is None:
+        return []
+    rows = np.arange(len(predictions))
+    labels = explanation.labels
+    # By the beginning of the titles: the position of the label that each row explains.
+    if explanation.scale == "logit":
+        explained = {"": decide_classes(predictions.values, predictions.thresholds)}
+    else:
+        explained = {f"{label}_" * (len(labels) > 1): np.full(len(rows), at) for at, label in enumerate(labels)}
+    scales = np.array([SCALE_WORDS[explanation.scale].format(label) for label in labels], object)
+    titles = [f"contribution_{name}" for name in explanation.columns]
+    totals = explanation.totals
+    columns = list[tuple[str, Array]]()
+    for prefix, chosen in explained.items():
+        of_label = [("scale", scales[chosen]), ("base", explanation.base[chosen])]
+        of_label += zip(titles, explanation.contributions[rows, :, chosen].T, strict=True)
+        if explanation.clipping is not None:
+            of_label.append(("clipping", explanation.clipping[rows, chosen]))
+        of_label.append(("total", totals[rows, chosen]))
+        columns += [(prefix + title, cells) for title, cells in of_label]
+    return columns
+
+
+def make_unique(titles: Iterable[str], earlier: Iterable[str]) -> Iterator[str]:
+    """Yield the titles, with underscores behind those that are taken. A user's label may be called `total`, too."""
+    taken = {*earlier}
+    for title in titles:
+        unique = title
+        while unique in taken:
+            unique += "_"
+        taken.add(unique)
+        yield unique
+
+
+def describe_reference(explanation: "Explanation") -> str:
+    """Return the sentence that names the row from which contributions are measured."""
+    cells = (
+        f"{name} = {value:.10g}" if isinstance(value, float) else f"{name} = {value or '(empty)'}"
+        for name, value in explanation.reference.items()
+    )
+    return f"Contributions are measured from a reference row, whose answer is the base: {', '.join(cells)}"
