@@ -16,6 +16,7 @@ PEERS: Final[dict[str, tuple[str, ...]]] = {
     "flower": ("flwr[simulation]==1.47.0", "numpy==2.5.5", "tensorflow-cpu==2.22.1"),
     "lightgbm": ("lightgbm==4.7.0", "numpy==2.5.5", "pandas==3.1.2", "scikit-learn==1.10.0"),
     "opacus": ("opacus==1.6.0", "torch==2.16.0", "numpy==2.5.5"),
+    "shap": ("shap==0.55.0",),
     "tensorflow": ("numpy==2.5.5", "tensorflow-cpu==2.22.1"),
     "torch": ("numpy==2.5.5", "torch==2.16.0"),
 }

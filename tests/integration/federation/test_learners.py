@@ -41,6 +41,8 @@ def test_trees_do_not_depend_on_clients_masks_or_interruptions(player, tmp_path,
     assert [bool(one.run.rounds[0].number_format.masked_bytes) for one in (plain, masked)] == [False, True]
     assert plain.run.model.sha256 == masked.run.model.sha256 == simulated.run.model.sha256
     assert np.array_equal(masked.predict(TEST).values, simulated.predict(TEST).values)
+    explained = deployment.models.predict("plots", TEST, explain=True).explanation
+    assert np.array_equal(explained.contributions, simulated.predict(TEST, explain=True).explanation.contributions)
     assert "trees, 4 rounds of 4" in masked.report
     runs = player.federation.runs
     run_id = masked.run.run_id

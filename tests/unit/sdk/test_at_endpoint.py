@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import edgetrain
@@ -120,3 +121,19 @@ def test_all_answers_come_from_one_version(pumps: Served, monkeypatch: pytest.Mo
 def test_a_task_without_a_live_version_names_the_remedy(pumps: Served) -> None:
     with pytest.raises(ModelNotFound, match="edgetrain models promote digits"):
         predict_at_endpoint(pumps.versions, pumps.endpoints, "digits", ROWS)
+
+
+def test_the_live_versions_answers_are_explained_here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    heat, age = np.random.default_rng(0).normal(size=(2, 200))
+    rows = {"heat": heat, "age": age}
+    given: Any = {"rounds": 6, "clients": 2, "processes": 1, "baselines": False, "progress": False}
+    data = pd.DataFrame(rows | {"wear": heat * age + heat})
+    edgetrain.simulate("pumps", data=data, label_column="wear", save="model", **given)
+    served = Served(tmp_path / "model")
+    there = predict_at_endpoint(served.versions, served.endpoints, "pumps", rows, explain=True)
+    here = edgetrain.predict("model", rows, explain=True)
+    assert there.explanation is not None
+    assert here.explanation is not None
+    np.testing.assert_array_equal(there.explanation.contributions, here.explanation.contributions)
+    np.testing.assert_allclose(there.explanation.totals, there.values, atol=1e-5)

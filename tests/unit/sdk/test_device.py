@@ -438,3 +438,12 @@ def test_predict_asks_which_of_a_devices_tasks_is_meant(cloud, start):
 def test_invalid_arguments_are_named(start, options, words):
     with pytest.raises(UsageError, match=words):
         start(**options)
+
+
+def test_a_device_names_another_way_to_an_explanation(cloud, start):
+    roll_out(cloud, 1)
+    device = start()
+    with pytest.raises(UsageError, match=r"explain.* needs a model's weights.*downloaded version"):
+        device.predict(ROW, explain=True)
+    with pytest.raises(UsageError, match=r"explain.* needs a model's weights.*download"):
+        edgetrain.predict("device", ROW, explain=True)

@@ -62,6 +62,10 @@ class ShapleyValues:
         self._reference = reference
         leaves, paths = _list_paths(forest)
         self._splits = np.flatnonzero(forest.left != np.arange(len(forest.left)))
+        # Many splits ask the same question, which is then answered once.
+        questions = np.stack([forest.feature, forest.threshold.view(np.int32), forest.subset], 1)[self._splits]
+        _, first, self._question_of = np.unique(questions.view("V12")[:, 0], return_index=True, return_inverse=True)
+        self._questions = self._splits[first]
         self._levels = [np.unique(level) for level in paths.T]
         # The column of the split that leads to each node. `NO_NODE` gets one that is sorted after all others.
         asked = np.full(len(forest.left) + 1, columns)
@@ -101,12 +105,12 @@ class ShapleyValues:
         forest = self._forest
         splits = self._splits
         by_feature = np.ascontiguousarray(values.T)
-        feature = forest.feature[splits]
-        is_right = by_feature[feature] > forest.threshold[splits, None]
-        coded = np.flatnonzero(forest.subset[splits])
-        is_right[coded] = forest.subsets[forest.subset[splits[coded], None], by_feature[feature[coded]].astype(np.intp)]
-        right = np.packbits(is_right, axis=1)
-        right |= np.packbits(np.isnan(by_feature), axis=1)[feature] * forest.missing_right[splits, None]
+        asked = by_feature[forest.feature[self._questions]]
+        is_right = asked > forest.threshold[self._questions, None]
+        subset = forest.subset[self._questions]
+        is_right[subset > 0] = forest.subsets[subset[subset > 0, None], asked[subset > 0].astype(np.intp)]
+        right = np.packbits(is_right, axis=1)[self._question_of]
+        right |= np.packbits(np.isnan(by_feature), axis=1)[forest.feature[splits]] * forest.missing_right[splits, None]
         is_met = np.full((len(self._earlier), right.shape[1]), 0xFF, np.uint8)
         is_met[forest.left[splits]] = ~right
         is_met[forest.left[splits] + 1] = right

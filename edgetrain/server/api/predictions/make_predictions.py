@@ -10,7 +10,7 @@ serves a task. A *kind of input* is a table, an image, a sensor's log and so on,
 
 import re
 from typing import Final
-from urllib.parse import quote
+from urllib.parse import parse_qs, quote
 
 from edgetrain import limits
 from edgetrain.common.text.option_groups import QUERY_READING
@@ -46,6 +46,7 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
         RequestRefused: the query or the input is invalid, or no version of the task has been promoted.
         ServiceBusy: the endpoint does not answer.
     """
+    refuse_explanation(request)
     query = read_query(request, PredictionQuery)
     body = request.body
     if len(body) > limits.PREDICTION_BYTES:
@@ -75,6 +76,16 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
     )
     version = {} if reply.version is None else {MODEL_VERSION: reply.version}
     return Response(200, reply.body, {"Cache-Control": NO_STORE, **version})
+
+
+def refuse_explanation(request: Request) -> None:
+    """Refuse the parameter `explain` with its remedy. One explanation would show a closed regression's coefficients."""
+    if "explain" in parse_qs(request.query, keep_blank_values=True):
+        raise RequestRefused(
+            "the API does not take explain, because an explanation shows the model's weights: leave it out, "
+            "or download the version and use `edgetrain predict FOLDER FILE --explain`",
+            code="parameter_invalid",
+        )
 
 
 def _media_type(request: Request) -> str:

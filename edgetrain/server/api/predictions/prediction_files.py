@@ -13,7 +13,7 @@ from edgetrain.contracts.prediction_files import FileJob, SentFile
 from edgetrain.errors import RequestRefused, ServiceBusy
 from edgetrain.ids import is_id
 from edgetrain.server.api.http import NO_STORE, Request, Response, fresh, parameters, read_query, shown
-from edgetrain.server.api.predictions.make_predictions import BINARY
+from edgetrain.server.api.predictions.make_predictions import BINARY, refuse_explanation
 from edgetrain.server.api.predictions.messages import FileAnswersQuery, FilePieceQuery
 from edgetrain.server.state.central.prediction_files import PredictionFile
 from edgetrain.storage.base import ObjectStore
@@ -33,6 +33,7 @@ def send_file_piece(
     Raises:
         RequestRefused: the file is too large, or the query or the body is invalid.
     """
+    refuse_explanation(request)
     query = read_query(request, FilePieceQuery)
     file = _open(runs, request)
     _check_file(query)

@@ -171,3 +171,10 @@ def test_the_examples_of_the_description_are_valid(pumps: Api) -> None:
         PredictionsReply.model_validate(samples.ANSWERS[name])
     body = sent(instances=[samples.INSTANCES["row"]])
     assert pumps.ask("POST", "/predictions?task=pumps", headers=JSON, body=body).status == 200
+
+
+@pytest.mark.parametrize("path", ["/predictions", "/prediction-files/f1"])
+def test_an_explanation_is_refused_with_the_remedy(pumps: Api, path: str) -> None:
+    answer = pumps.ask("POST", f"{path}?task=pumps&explain", headers=JSON, body=sent(instances=ROWS))
+    assert (answer.status, answer.error) == (400, "parameter_invalid")
+    assert "edgetrain predict FOLDER FILE --explain" in answer.json["error"]["message"]
