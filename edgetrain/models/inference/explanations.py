@@ -93,11 +93,8 @@ class Explainer:
 
     def explain(self, examples: EncodedInputs) -> Explanation:
         """Return the explanation of a batch from the encoder."""
-        x = examples.x
-        if not isinstance(x, np.ndarray):  # such examples are decoded one by one
-            x = np.array([x[row] for row in range(len(x))])
         base = self._shapley.base
-        contributions = self._shapley.compute(self._read_features(x))
+        contributions = self._shapley.compute(self._read_features(np.asarray(examples.x)))
         if self._scale == "logit":
             # Adding one number to all logits changes no probability. Without centring, nothing would contribute to the
             # class that a regression holds at 0.

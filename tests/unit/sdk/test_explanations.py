@@ -2,6 +2,7 @@
 
 import csv
 import io
+import json
 from itertools import product
 from math import comb
 from pathlib import Path
@@ -16,7 +17,7 @@ from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.learners.trees import shapley
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import Forest
-from edgetrain.sdk.models.predictions import predict_in_batches
+from edgetrain.sdk.models.predictions import predict_from_files, predict_in_batches
 from tests.helpers.fakes.workers import without_workers
 
 __all__ = ["without_workers"]  # a fixture
@@ -195,17 +196,19 @@ def test_names_stay_text_and_titles_are_unique():
     assert found.to_frame().filter(like="contribution_").shape == (1, 5)
 
 
-def test_inputs_without_columns_are_explained_against_zeros():
+def test_arrays_are_explained_by_input():
     x = np.random.default_rng(0).normal(size=(300, 3)).astype(np.float32)
-    Path("plain.py").write_text(
-        'import edgetrain\ninput_shape = (3,)\nlabels = ("0", "1")\nlearner = edgetrain.Trees()\n'
-    )
     data = x, 1 * (x[:, 0] * x[:, 1] + x[:, 2] > 0)
-    result = edgetrain.simulate("plain.py", data=data, rounds=12, **QUICKLY)
-    found = result.predict(np.vstack([x[:20], np.zeros(3)]), explain=True)
-    assert found.explanation.reference == {"input 1": 0, "input 2": 0, "input 3": 0}
+    edgetrain.simulate("plain", data=data, model="trees", rounds=12, save="model", **QUICKLY)
+    found = edgetrain.predict("model", x, explain=True)
+    assert [*found.explanation.reference.values()] == pytest.approx(x.mean(0), abs=1e-3)
     np.testing.assert_allclose(found.explanation.totals, log_odds(found.values[:, 1:]), atol=1e-5)
-    assert not found.explanation.contributions[-1].any()
+    # A task without columns states no means.
+    files = {name: Path("model", name).read_bytes() for name in (keys.MODEL_FILE, keys.WEIGHTS_FILE)}
+    spec = json.loads(Path("model", keys.SPEC_FILE).read_bytes()) | {"input_spec": {}}
+    bare = predict_from_files(files | {keys.SPEC_FILE: json.dumps(spec).encode()}, x, explain=True).explanation
+    assert bare.reference == {"input 1": 0, "input 2": 0, "input 3": 0}
+    np.testing.assert_allclose(bare.totals, found.explanation.totals, atol=1e-5)
 
 
 def test_a_folder_without_its_weights_is_refused():
