@@ -1,26 +1,29 @@
 """Explain the answers of trees and regressions: each column's contribution, measured from a reference row.
 
 `Explainer` chooses the reference and the scale, and `federated/learners/trees/shapley.py` computes the values. The
-reference is made only of what `task.json` publishes, so it is no person's row, and every stored model has one.
+reference is made only of what a version publishes, so it is no person's row, and every stored model has one.
 """
 
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import compress
 from typing import Any, Final, Literal
 
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.common.array_types import Array, Float64
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import column_entries
 from edgetrain.errors import UsageError
-from edgetrain.federated.learners.trees.features import encode_features, list_features
-from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.learners.base import Model
+from edgetrain.federated.learners.registry import create_learner
+from edgetrain.federated.learners.regression.fit import State
+from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.objective import Objective
-from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
+from edgetrain.federated.learners.trees.serving import ForestLearner
 from edgetrain.federated.learners.trees.shapley import ShapleyValues
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
@@ -74,27 +77,28 @@ class Explainer:
             DataInvalid: its weights do not fit.
         """
         interface = encoder.interface
-        if not isinstance(spec, TaskSpec) or not spec.is_standalone:
+        learner = create_learner(spec) if isinstance(spec, TaskSpec) and spec.is_standalone else None
+        if not isinstance(spec, TaskSpec) or not isinstance(learner, ForestLearner):
             raise UsageError(
                 f"--explain is for trees and regressions, and task {interface.task} has another kind of model: "
                 "leave it out, or train a new task on a table with `--model trees` or `--model regression`"
             )
-        self._features = list_features(spec)
-        objective = Objective(spec)
-        forest = Forest.read(decode(read_file(keys.WEIGHTS_FILE)), self._features, objective.outputs)
-        self._reference, x = _make_reference(spec, encoder)
+        self._encode = learner.encode_as_exported
+        model = decode(read_file(keys.WEIGHTS_FILE))
+        self._reference, x = _make_reference(spec, encoder, learner, model)
         places = {name: place for place, name in enumerate(self._reference)}
-        column_of = np.array([places[feature.column] for feature in self._features])
-        self._shapley = ShapleyValues(forest, column_of, len(places), self._read_features(x))
+        column_of = np.array([places[feature.column] for feature in learner.features])
+        self._shapley = ShapleyValues(learner.read_forest(model), column_of, len(places), self._encode(x))
+        objective = learner.objective
         labels = interface.labels or tuple(map(str, range(objective.outputs)))
         self._labels = labels[1:] if objective.is_binary else labels
-        self._scale = _find_scale(objective)
+        self._scale = _find_scale(spec, objective)
         self._is_clipped = spec.non_negative and self._scale == "value"
 
     def explain(self, examples: EncodedInputs) -> Explanation:
         """Return the explanation of a batch from the encoder."""
         base = self._shapley.base
-        contributions = self._shapley.compute(self._read_features(np.asarray(examples.x)))
+        contributions = self._shapley.compute(self._encode(np.asarray(examples.x)))
         if self._scale == "logit":
             # Adding one number to all logits changes no probability. Without centring, nothing would contribute to the
             # class that a regression holds at 0.
@@ -102,9 +106,6 @@ class Explainer:
             contributions -= contributions.mean(2, keepdims=True)
         found = Explanation((*self._reference,), self._labels, self._scale, self._reference, base, contributions)
         return replace(found, clipping=np.maximum(-found.totals, 0) + 0.0) if self._is_clipped else found
-
-    def _read_features(self, x: Array) -> Float32:
-        return encode_features(self._features, x * (np.abs(x) >= MIN_NORMAL))  # LiteRT reads subnormal numbers as 0
 
 
 def join_explanations(batches: Sequence[Explanation]) -> Explanation:
@@ -117,21 +118,31 @@ def join_explanations(batches: Sequence[Explanation]) -> Explanation:
     )
 
 
-def _find_scale(objective: Objective) -> Scale:
+def _find_scale(spec: TaskSpec, objective: Objective) -> Scale:
+    if spec.kind == "survival":
+        return "log_hazard_ratio"
+    if objective.is_exponential:
+        return "log_rate"
     if objective.has_numbers:
         return "value"
     return "logit" if objective.has_classes and not objective.is_binary else "log_odds"
 
 
-def _make_reference(spec: TaskSpec, encoder: InputEncoder) -> tuple[dict[str, str | float | None], Array]:
+def _make_reference(spec: TaskSpec, encoder: InputEncoder, learner: ForestLearner, model: Model) -> tuple[dict[str, str | float | None], Array]:
     """Return the reference row by column, and as a batch of one example."""
     if spec.input_spec.columns is None:
-        return {feature.column: 0.0 for feature in list_features(spec)}, np.zeros((1, spec.x.size), np.float32)
+        return {feature.column: 0.0 for feature in learner.features}, np.zeros((1, spec.x.size), np.float32)
     # The interface's sample row has each column's first category, and the middle of its mean month.
     row = dict(encoder.interface.example or {})
     entries = column_entries(spec.input_spec.columns)
     row |= {entry["name"]: "" for entry in entries if entry["kind"] == "text"}
     row |= {entry["name"]: _choose_number(entry) for entry in entries if entry["kind"] == "number"}
+    if isinstance(learner, RegressionLearner):
+        # A category has the level with which the table of coefficients compares, unless that is no word of the task.
+        words = {(entry["name"], word) for entry in entries for word in entry.get("values", ())}
+        is_reference = (learner.read_fit(model).state == State.REFERENCE).any(1)
+        terms = compress(learner.design.terms, is_reference)
+        row |= {term.column: term.level for term in terms if (term.column, term.level) in words}
     # It is encoded like any row, so the base is the answer that a user gets for it.
     (batch,) = encoder.encode(encoder.parse_objects([row], "the reference", 0, "row"), as_flag)
     return row, np.asarray(batch.x)

@@ -13,10 +13,13 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
+from edgetrain.contracts import TaskSpec
 from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.learners.trees import shapley
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.weights import decode
 from edgetrain.sdk.models.predictions import predict_from_files, predict_in_batches
 from tests.helpers.fakes.workers import without_workers
 
@@ -50,14 +53,14 @@ def draw_rows(count=600):
     return rows, risk
 
 
-def simulate(rows, labels, settings, columns=COLUMNS, learner=TREES):
+def simulate(rows, labels, settings, columns=COLUMNS, learner=TREES, rounds=14):
     """Train on the rows with these columns of `labels`, and save the model in the folder `model`."""
     Path("risk.py").write_text(
         f"import edgetrain\nfrom edgetrain.tables import *\ncolumns = Columns({columns})\n"
         f"learner = edgetrain.{learner}\n{settings}\n"
     )
     data = rows.assign(**labels)
-    return edgetrain.simulate("risk.py", data=data, label_column=[*labels], rounds=14, save="model", **QUICKLY)
+    return edgetrain.simulate("risk.py", data=data, label_column=[*labels], rounds=rounds, save="model", **QUICKLY)
 
 
 def enumerate_shapley_values(row, reference, convert):
@@ -150,6 +153,32 @@ def test_trees_give_the_shapley_values_of_their_answers(kind):
             np.testing.assert_allclose(parts.sum(axis=1), table[f"{prefix}total"], atol=1e-5)
         if len(labels) > 1:
             np.testing.assert_allclose(table[["y_total", "z_total"]], convert(found.values), atol=1e-5)
+
+
+COUNTS = {"y": np.random.default_rng(0).poisson(np.exp(RISK / 2))}
+FAMILIES = {kind: KINDS[kind] for kind in ("two classes", "three classes", "a number")}
+FAMILIES["counts"] = COUNTS, KINDS["a number"][1], ("log_rate", ("y",)), np.log
+
+
+@pytest.mark.parametrize("kind", FAMILIES)
+@pytest.mark.parametrize("gaps", ["drop", "mark"])
+def test_a_regression_gives_its_coefficients_times_the_distances(kind, gaps):
+    labels, settings, names, convert = FAMILIES[kind]
+    rows = draw_rows()[0].drop(columns="note")
+    # No row has the first ward, so it cannot be the reference.
+    columns = COLUMNS.removesuffix(', Text("note", 16)').replace('"abcd"', '"0abcd"')
+    simulate(rows, labels, settings, columns, f"Regression(counts={kind == 'counts'}, gaps={gaps!r})", None)
+    explanation = check_by_enumeration(rows, convert)
+    assert (explanation.scale, explanation.labels) == names
+    assert explanation.reference == {name: REFERENCE[name] for name in rows}
+    learner = create_learner(TaskSpec.model_validate_json(Path("model", keys.SPEC_FILE).read_bytes()))
+    estimates = learner.read_fit(decode(Path("model", keys.WEIGHTS_FILE).read_bytes())).estimate
+    if kind == "three classes":
+        estimates = estimates - estimates.mean(1, keepdims=True)
+    of = {term.name: estimate for term, estimate in zip(learner.design.terms, estimates, strict=True)}
+    found = edgetrain.predict("model", rows[:1].assign(age=75, ward="d", smokes=1), explain=True)
+    wanted = [14.5 * of["age"], of["ward=d"], of["smokes"]]
+    np.testing.assert_allclose(found.explanation.contributions[0, :3], wanted, rtol=1e-5, atol=1e-7)
 
 
 def test_the_explained_class_is_the_one_that_the_thresholds_choose():

@@ -52,13 +52,17 @@ class ForestLearner(StandaloneLearner):
 
         return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
 
+    def encode_as_exported(self, x: Float32) -> Float32:
+        """Return [examples, features] as `model.tflite` reads them: LiteRT has no subnormal numbers."""
+        return encode_features(self.features, x * (np.abs(x) >= quantiles.MIN_NORMAL))
+
     def imitate_export(self, model: Model) -> Callable[[Float32], Float32]:
         """Return a function like `infer` that rounds as `model.tflite` does: in float32, and with the bias last."""
         forest = self.read_forest(model)
         kernels = self.kernels(forest, self._is_category)
 
         def infer(x: Float32) -> Float32:
-            values = encode_features(self.features, x * (np.abs(x) >= quantiles.MIN_NORMAL))  # LiteRT has no subnormals
+            values = self.encode_as_exported(x)
             scores = np.zeros((len(x), len(forest.bias)), np.float32)
             for leaves in kernels.walk(forest.roots, values, np.zeros(scores.shape)):
                 scores += forest.value.take(leaves, 0)

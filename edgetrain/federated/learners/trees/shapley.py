@@ -59,7 +59,7 @@ class ShapleyValues:
         self._forest = forest
         self._column_of = column_of
         self._columns = columns
-        self._reference = reference
+        self._reference = reference.astype(np.float64)
         leaves, paths = _list_paths(forest)
         self._splits = np.flatnonzero(forest.left != np.arange(len(forest.left)))
         # Many splits ask the same question, which is then answered once.
@@ -122,7 +122,7 @@ class ShapleyValues:
         """Add to `shares` each term's weight times its distance from the reference."""
         if (linear := self._forest.linear) is None:
             return
-        distances = linear.compute_terms(values).astype(np.float64) - linear.compute_terms(self._reference)
+        distances = linear.compute_terms(values.astype(np.float64)) - linear.compute_terms(self._reference)
         for column, weight, distance in zip(self._column_of[linear.feature], linear.weight, distances, strict=True):
             shares[:, column] += weight[:, None] * distance
 
