@@ -128,7 +128,9 @@ def _find_scale(spec: TaskSpec, objective: Objective) -> Scale:
     return "logit" if objective.has_classes and not objective.is_binary else "log_odds"
 
 
-def _make_reference(spec: TaskSpec, encoder: InputEncoder, learner: ForestLearner, model: Model) -> tuple[dict[str, str | float | None], Array]:
+def _make_reference(
+    spec: TaskSpec, encoder: InputEncoder, learner: ForestLearner, model: Model
+) -> tuple[dict[str, str | float | None], Array]:
     """Return the reference row by column, and as a batch of one example."""
     if spec.input_spec.columns is None:
         return {feature.column: 0.0 for feature in learner.features}, np.zeros((1, spec.x.size), np.float32)
