@@ -1,16 +1,13 @@
 """An explanation as the further columns of a CSV file or a DataFrame, and its reference as a sentence."""
 
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
 
 import numpy as np
 
-from edgetrain.common.array_types import Array
+from edgetrain.common.array_types import Array, Float64
 from edgetrain.common.decisions import decide_classes
-
-if TYPE_CHECKING:
-    from edgetrain.models.inference.explanations import Explanation
-    from edgetrain.sdk.models.predictions import Predictions
+from edgetrain.models.inference.explanations import Explanation
 
 #: The words for each scale, around a label.
 SCALE_WORDS: Final = {
@@ -22,21 +19,25 @@ SCALE_WORDS: Final = {
 }
 
 
-def list_explanation_columns(predictions: "Predictions") -> list[tuple[str, Array]]:
-    """Return the titles and cells of the explanation, if there is one.
+def list_explanation_columns(
+    explanation: Explanation | None, values: Float64, thresholds: Sequence[float] | None
+) -> list[tuple[str, Array]]:
+    """Return the titles and cells of an explanation, if there is one. The arguments are fields of `Predictions`.
 
     Of several classes, each row explains the one that was answered. Several labels or numbers each get all columns,
     whose titles then begin with the label.
     """
-    if (explanation := predictions.explanation) is None:
+    if explanation is None:
         return []
-    rows = np.arange(len(predictions))
+    rows = np.arange(len(values))
     labels = explanation.labels
     # By the beginning of the titles: the position of the label that each row explains.
     if explanation.scale == "logit":
-        explained = {"": decide_classes(predictions.values, predictions.thresholds)}
+        explained = {"": decide_classes(values, thresholds)}
+    elif len(labels) == 1:
+        explained = {"": np.zeros_like(rows)}
     else:
-        explained = {f"{label}_" * (len(labels) > 1): np.full(len(rows), at) for at, label in enumerate(labels)}
+        explained = {f"{label}_": np.full(len(rows), at) for at, label in enumerate(labels)}
     scales = np.array([SCALE_WORDS[explanation.scale].format(label) for label in labels], object)
     titles = [f"contribution_{name}" for name in explanation.columns]
     totals = explanation.totals
@@ -62,7 +63,7 @@ def make_unique(titles: Iterable[str], earlier: Iterable[str]) -> Iterator[str]:
         yield unique
 
 
-def describe_reference(explanation: "Explanation") -> str:
+def describe_reference(explanation: Explanation) -> str:
     """Return the sentence that names the row from which contributions are measured."""
     cells = (
         f"{name} = {value:.10g}" if isinstance(value, float) else f"{name} = {value or '(empty)'}"

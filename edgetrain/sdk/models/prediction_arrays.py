@@ -105,7 +105,7 @@ def make_frame(predictions: "Predictions") -> Any:
         columns |= {f"{name}_{title}": cells for title, cells in _make_answer_columns(head).items()}
     if not predictions.heads:
         columns |= _make_answer_columns(predictions)
-    if explaining := list_explanation_columns(predictions):
+    if explaining := list_explanation_columns(predictions.explanation, predictions.values, predictions.thresholds):
         titles, cells = zip(*explaining, strict=True)
         columns |= dict(zip(make_unique(titles, columns), cells, strict=True))
     # A DataFrame that was given keeps its index. Rows that are neither windows nor named by files get their line

@@ -247,7 +247,7 @@ class Predictions(ArrayOperations):
             return
         if self.values.ndim == 2:  # rows, labels
             header = [*leading, *labels]
-            explaining = list_explanation_columns(self)
+            explaining = list_explanation_columns(self.explanation, self.values, self.thresholds)
             yield [*header, *make_unique((_as_text(title) for title, _ in explaining), header)]
             columns = [*self.values.T, *(column for _, column in explaining)]
             yield from zip(*leading.values(), *map(_format_cells, columns), strict=True)
