@@ -144,6 +144,7 @@ PACKAGES = ("sdk", "datasets", "inputs", "tasks", "models", "server", "federated
 #: The values in lower case that follow options in sentences. Any other word there has to be in `PROSE`.
 VALUES = {
     "network",
+    "regression",
     "tags",
     *("aws", "classes", "detection", "ditto", "fedmuon", "images", "keep", "local", "numbers"),
     *("none", "outcome", "point", "skip", "tables", "trees"),
