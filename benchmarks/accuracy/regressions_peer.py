@@ -37,4 +37,8 @@ def fit(family: str, centre: str, label: str, other: str, *inputs: str) -> None:
 
 
 if __name__ == "__main__":
-    {"write": write, "fit": fit}[sys.argv[1]](*sys.argv[2:])
+    job, *arguments = sys.argv[1:]
+    if job == "write":
+        write(*arguments)
+    else:
+        fit(*arguments)

@@ -913,6 +913,7 @@ export const SiteEntry = record({
   account: optional(anyText),
   region: optional(anyText),
   tasks: listOf(anyText),
+  invited: orElse(listOf(anyText), []),
   joined_at: anyText,
   suspended_at: optional(anyText),
   left_at: optional(anyText),

@@ -9,7 +9,7 @@ export const ServedTaskEntry = record({
   task: anyText,
   title: anyText,
   version: number,
-  kind: oneOf("classification", "multilabel", "regression", "detection"),
+  kind: oneOf("classification", "multilabel", "regression", "detection", "survival"),
   takes: anyText,
 });
 export type ServedTaskEntry = Read<typeof ServedTaskEntry>;
@@ -94,7 +94,7 @@ export type Head = Read<typeof Head>;
 export const ServedTask = record({
   task: anyText,
   title: anyText,
-  kind: oneOf("classification", "multilabel", "regression", "detection"),
+  kind: oneOf("classification", "multilabel", "regression", "detection", "survival"),
   labels: listOf(anyText),
   takes: anyText,
   shape: listOf(number),
