@@ -442,6 +442,8 @@ RefusalCode = Literal[
     "examples",
     "masks",
     "cohort",
+    "subset",
+    "difference",
     "repeated",
     "noise",
     "budget",

@@ -7,6 +7,7 @@ modules are imported inside the commands, so that the command line starts quickl
 """
 
 import shlex
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
@@ -106,11 +107,34 @@ def describe(
     sites: Annotated[
         str | None, typer.Option(metavar="A,B,...", help="The sites to ask.", show_default="all of the task")
     ] = None,
+    by: Annotated[
+        str | None,
+        typer.Option(metavar="NAME", help="Also describe each group of this column.", show_default=False),
+    ] = None,
     label_column: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="NAME", help="Also write the task's file, TASK.py, which predicts this column.", show_default=False
+            metavar="NAME",
+            help="Also write the task's file, TASK.py, which predicts this column. "
+            "With --event-column, it is instead the column of times.",
+            show_default=False,
         ),
+    ] = None,
+    event_column: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME",
+            help="Show Kaplan-Meier curves. This column has 1 for an event, and 0 for a censored row.",
+            show_default="that of a survival task",
+        ),
+    ] = None,
+    time_step: Annotated[
+        float | None,
+        typer.Option(metavar="TIME", help="The distance of the curves' times.", show_default="a round one"),
+    ] = None,
+    save: Annotated[
+        Path | None,
+        typer.Option(metavar="DIR", help="Save the table and the curves as CSV, JSON and SVG.", show_default=False),
     ] = None,
     learn: Annotated[
         Literal["classes", "numbers"] | None,
@@ -129,19 +153,36 @@ def describe(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Show counts, gaps, means, deviations and histograms of the sites' tables,
+    """Show counts, means, deviations, quartiles and survival curves of the sites' tables,
     over all sites and without small groups.
     """
     from edgetrain.cli.display.description_table import show_description
     from edgetrain.sdk.sites.tasks import choose_task_file, require_one_label
 
     label = require_one_label(label_column) if label_column else None
+    time = None
+    if event_column is not None:
+        time, label = label, None
+    if event_column is not None and (learn or model):
+        raise UsageError(
+            f"--{'learn' if learn else 'model'} is for a task, and --event-column writes none: leave it out"
+        )
     if label is not None:
         choose_task_file(task)  # refuses a task that exists already, before the sites are asked
     elif learn or model:
         raise UsageError(f"--{'learn' if learn else 'model'} is given without a column: expected --label-column, too")
     operator = deployment.sites
-    description = operator.describe(task, sites, wait=wait, secure_aggregation=secure_aggregation)
+    description = operator.describe(
+        task,
+        sites,
+        by=by,
+        label_column=time,
+        event_column=event_column,
+        time_step=time_step,
+        save=save,
+        wait=wait,
+        secure_aggregation=secure_aggregation,
+    )
     if as_json:
         console.emit(description)
     else:

@@ -3,7 +3,7 @@
 A `Description` combines what all sites have reported about their tables, with a `ColumnDescription` for each column. A
 column's `values` and `gaps` are the numbers of its filled and its missing cells, and `deviation` is its standard
 deviation. Its distribution is either a histogram (the counts `bins`, divided at the `edges`), or `words`: the number of
-rows with each word or code, the most frequent first.
+rows with each word or code, the most frequent first. With groups, the table is that of a paper instead.
 """
 
 import math
@@ -12,45 +12,77 @@ from typing import Final
 from edgetrain.cli import console
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import Description
-from edgetrain.contracts.sites.descriptions import ColumnDescription
+from edgetrain.contracts.sites.descriptions import Bounds, ColumnDescription, SurvivalCurve
+from edgetrain.sdk.sites.description_words import (
+    HIDDEN,
+    describe_log_rank,
+    explain_figures,
+    format_count,
+    format_median,
+    format_moments,
+    make_table,
+)
 
-HEADER: Final = ("column", "kind", "values", "gaps", "mean", "deviation", "distribution")
+HEADER: Final = ("column", "kind", "values", "gaps", "mean", "deviation", "median (quartiles)", "distribution")
+CURVE_HEADER: Final = ("at risk", "events", "survival", "95 % interval")
 #: The heights of a histogram's bars; the first is for an empty bin.
 BARS: Final = "·▁▂▃▄▅▆▇█"
 #: The most words that are shown of a column.
 WORDS: Final = 5
-#: The significant digits of a standard deviation.
-DIGITS: Final = 3
 
 
 def show_description(description: Description) -> None:
-    """Print a row for each column. Names and words come from the sites, and are printed as plain text."""
+    """Print the columns, and any curves. Names and words come from the sites, and are printed as plain text."""
     sites = description.sites
     console.result(f"{description.rows:,} rows at {counted(sites, 'site')}")
-    console.table(HEADER, [_row(column, sites) for column in description.columns], right=HEADER[2:6])
-    if description.min_group > 1:
-        console.note(
-            f"Sites hide groups of fewer than {description.min_group:,} rows, "
-            "so small numbers of gaps and rare values are not shown, and the other figures are approximate."
-        )
+    if description.groups:
+        _show_table(make_table(description))
+    else:
+        _show_table([[*HEADER], *(_row(column, sites) for column in description.columns)], HEADER[2:6])
+    if (survival := description.survival) is not None:
+        console.result(f"\nKaplan-Meier estimates, with {survival.event_column} as the event")
+        rows = [row for curve in survival.curves for row in _list_points(curve)]
+        _show_table([[description.by or "rows", survival.time_column, *CURVE_HEADER], *rows], CURVE_HEADER)
+        if (test := describe_log_rank(survival)) is not None:
+            console.result(f"{test}.")
+    for sentence in explain_figures(description):
+        console.note(f"{sentence}.")
+    if description.min_group > 1 and not description.groups and any(column.bins for column in description.columns):
+        console.note(f"Histograms are approximate: sites count numbers in blocks of {description.min_group:,} rows.")
 
 
-def _row(column: ColumnDescription, sites: int) -> tuple[str, ...]:
+def _show_table(table: list[list[str]], right: tuple[str, ...] = ()) -> None:
+    # A site's text may have line breaks or tabs, which would break the table.
+    header, *rows = ([" ".join(cell.split()) for cell in row] for row in table)
+    console.table(header, rows, right=right)
+
+
+def _list_points(curve: SurvivalCurve) -> list[list[str]]:
+    """Return a curve's rows: its name, the time, and the cells of `CURVE_HEADER`."""
+    rows = [
+        [
+            "",
+            f"{point.time:,g}",
+            f"{point.at_risk:,}",
+            f"{point.events:,}",
+            f"{point.survival:.3f}",
+            f"{point.low:.3f} to {point.high:.3f}",
+        ]
+        for point in curve.points
+    ] or [["", HIDDEN]]
+    rows[0][0] = curve.group or "all"
+    return rows
+
+
+def _row(column: ColumnDescription, sites: int) -> list[str]:
     """Return a column's cells in the order of `HEADER`. `sites` is the number of all sites in the description."""
     kind: str = column.kind
     if column.unit:
         kind += f" ({column.unit})"
     if column.sites < sites:
         kind += f", at {column.sites} of {sites} sites"
-    # Mean and deviation get the same decimals: enough for `DIGITS` significant digits of the deviation. If that is 0 or
-    # missing, the mean decides.
-    decimals = max(0, DIGITS - 1 - math.floor(math.log10(column.deviation or abs(column.mean or 1))))
-    # Dates are measured in calendar years, which are written without a thousands separator.
-    grouped = "" if column.kind == "dates" else ","
-    scale = ("" if value is None else f"{value:{grouped}.{decimals}f}" for value in (column.mean, column.deviation))
-    cells = (column.name, kind, f"{column.values:,}", f"{column.gaps:,}", *scale, _distribution(column))
-    # A site's text may have line breaks or tabs, which would break the table.
-    return tuple(" ".join(cell.split()) for cell in cells)
+    counts = (format_count(column.bound("values")), format_count(column.bound("gaps")))
+    return [column.name, kind, *counts, *format_moments(column), format_median(column), _distribution(column)]
 
 
 def _distribution(column: ColumnDescription) -> str:
@@ -68,9 +100,10 @@ def _distribution(column: ColumnDescription) -> str:
         last = min(filled[-1], len(column.edges) - 1)
         low, high = (f"{column.edges[index]:.12g}" for index in (first, last))
         return f"{bars[0].strip(BARS[0])} {low} {bars[first + 1 : last + 1]} {high} {bars[-1].strip(BARS[0])}"
-    shown = [*column.words.items()][:WORDS]
-    others = column.values - sum(count for _, count in shown)
-    entries = [f"{word}: {count:,}" for word, count in shown]
-    if shown and others:
-        entries.append(f"others: {others:,}")
+    words = [*column.bound_words().items()]
+    entries = [f"{word}: {format_count(bounds)}" for word, bounds in words[:WORDS]]
+    rest = [column.bound("others"), *(bounds for _, bounds in words[WORDS:])]
+    others = Bounds(sum(bounds.low for bounds in rest), sum(bounds.high for bounds in rest))
+    if others.high:
+        entries.append(f"others: {format_count(others)}")
     return ", ".join(entries)

@@ -23,7 +23,7 @@ from edgetrain.common.text.printable import shortened
 from edgetrain.server.reports import numbers
 
 if TYPE_CHECKING:
-    from edgetrain.contracts import AuditRecord, SiteColumns, SiteComparison
+    from edgetrain.contracts import AuditRecord, SiteColumns, SiteComparison, TallyQuestion
     from edgetrain.sdk.sites.documents import LogEntry, SiteCheckDocument, SiteLogDocument
 
 #: Digits of an update's SHA-256 that are shown.
@@ -195,6 +195,29 @@ def _describe_declared_noise(record: "AuditRecord") -> str:
     )
 
 
+def _describe_question(question: "TallyQuestion | None") -> list[str]:
+    """Return phrases for what a tally of the site's tables has."""
+    if question is None:
+        return []
+    columns = question.columns
+    figures = {
+        "counts": bool(columns),
+        "sums": any(column.sums for column in columns),
+        "ranks": any(column.probes for column in columns),
+        "histograms": any(column.edges for column in columns),
+    }
+    phrases = [name for name, is_asked in figures.items() if is_asked]
+    if phrases:
+        phrases[-1] += f" of {counted(len({column.name for column in columns}), 'column')}"
+    if (survival := question.survival) is not None:
+        phrases.append(f"events of {survival.event!r} over {survival.time!r} in intervals of {survival.ends[0]:g}")
+    if question.by is not None:
+        phrases.append(f"by {question.by!r}")
+    if question.is_pooled:
+        phrases.append("with small counts")
+    return phrases
+
+
 def _describe_sent(record: "AuditRecord") -> str:
     """List what has left the site with this record: the answer to some work, or counts of a model's predictions."""
     output = record.output
@@ -224,6 +247,7 @@ def _describe_sent(record: "AuditRecord") -> str:
     if result.tally is not None:
         # A masked tally has a `seed` for the mask keeper, or the `context` of its masks among peers.
         parts.append("masked tally" if result.tally.seed or result.tally.context else "unmasked tally")
+        parts += _describe_question(record.about.terms.question if record.about and record.about.terms else None)
         if result.tally.omissions is not None:
             parts.append("counts of left-out examples")
         if result.tally.supplement is not None:

@@ -40,6 +40,8 @@ ENROLMENT: Final = f"{IDENTITY}site.json"
 DECLARATION: Final = f"{IDENTITY}declared.json"
 #: Decides the order of the examples. Only the part that trains reads it.
 ORDER_SECRET: Final = f"{keys.STATES_PREFIX}order.secret"
+#: What the site has described of its tables. Only the part that trains reads it.
+DESCRIPTIONS: Final = f"{keys.STATES_PREFIX}descriptions.record/"
 #: On a server: the attempts that the worker has got, and that the audit log may lack.
 UNSETTLED: Final = f"{INBOX}unsettled/"
 PARTS: Final = f"{INBOX}parts/"

@@ -76,6 +76,8 @@ def check_work(
         check_training(policy, rules, training)
     # `terms.masks` are for a tally, and `training.masks` for an update. Either states the fewest clients in a sum.
     _check_terms(rules, terms, terms.masks or (None if training is None else training.masks))
+    if terms.question is not None and terms.question.is_pooled:
+        _check_pooling(policy, rules, terms)
     return rules
 
 
@@ -169,6 +171,24 @@ def _check_terms(rules: TaskPolicy, terms: SiteTerms, masks: Masks | PeerMasks |
         )
     if terms.work == "tally" or (terms.wants_metrics and {"metrics", "noisy_metrics"} & set(rules.shares)):
         _check_masks(rules, terms.masks)
+
+
+def count_pooled_sites(policy: SitePolicy, rules: TaskPolicy) -> int | None:
+    """Return the fewest sites of a sum into which this site puts small counts, or None if it never does.
+
+    That needs masks that the policy itself requires: otherwise the operator could name a keeper of its choice.
+    """
+    return rules.min_pooled_sites if policy.peers or rules.mask_keeper else None
+
+
+def _check_pooling(policy: SitePolicy, rules: TaskPolicy, terms: SiteTerms) -> None:
+    """Check that small counts go only into a sum over all of enough sites, which all answer the same question."""
+    needed = count_pooled_sites(policy, rules)
+    sites = len(set(terms.sites))
+    if needed is None or sites < needed or terms.masks is None or terms.masks.fewest != sites:
+        raise WorkRefused("the question asks for small counts, which min_pooled_sites does not allow", code="cohort")
+    if terms.masks.nonce != terms.question_nonce:
+        raise WorkRefused("the masks are not bound to the question, so other sites may get another one", code="masks")
 
 
 def check_training(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> None:

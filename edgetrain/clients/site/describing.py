@@ -1,8 +1,7 @@
-"""Answer the operator's questions about a site's tables, from which a task can be made without seeing the data.
+"""Read a site's tables as the columns that it may describe, so that a task can be made without seeing the data.
 
-`columns_of` says which columns there are, and of which kind. `tally_of` then returns counts and sums for the columns
-that the operator asks about. Both answer only from groups of at least `min_group` rows (`groups.py`), and withhold
-columns that may identify people (`identifiers.py`).
+`read_tables` decides each column's kind, names the words that at least `min_group` rows have, and withholds columns
+that may identify people (`identifiers.py`). `tallying.py` counts in the result.
 
 The *owner* runs the site, and `options` are the settings for its data in the owner's policy. The *operator* runs the
 federation, and must not see single rows. A *gap* is a cell without a value, and a *place* is a column's position.
@@ -14,34 +13,27 @@ policy spells them, and turns a `UsageError` into `DataFileInvalid`.
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 from pydantic import ValidationError
 
 from edgetrain.clients.shared.data import format_as_setting, open_tables
 from edgetrain.clients.site import identifiers
-from edgetrain.clients.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
+from edgetrain.clients.site.groups import clip_outliers
+from edgetrain.common.array_types import Float64, Int64
+from edgetrain.common.equal_rows import Mask
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
-from edgetrain.contracts.sites.descriptions import (
-    MAX_BYTES,
-    MAX_COLUMNS,
-    MAX_WORD_LENGTH,
-    MAX_WORDS,
-    ColumnQuestion,
-    SiteColumn,
-)
+from edgetrain.contracts import SiteColumns, SiteData
+from edgetrain.contracts.sites.descriptions import MAX_BYTES, MAX_COLUMNS, MAX_WORD_LENGTH, MAX_WORDS, SiteColumn
 from edgetrain.datasets.holdout.ids import IdFinder
 from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tables.label_survey import MAX_WHOLE
-from edgetrain.errors import DataFileInvalid, WorkRefused
-from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
+from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, is_number, spell_number
 from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, without_unit
 from edgetrain.inputs.tables.dates import DAY, START, YEAR, day_orders
@@ -62,90 +54,64 @@ TOO_LARGE: Final = (
 )
 
 
-class Described(NamedTuple):
-    """A column's description for the operator, and the groups from which its tally is made.
+@dataclass(frozen=True)
+class Described:
+    """A column's description for the operator, and the rows from which its tally is made.
 
-    `withheld` tells the owner why the column's values are not described, if they may identify people.
+    Attributes:
+        column: What the operator is told.
+        is_filled: Whether each row has a value.
+        numbers: For numbers, codes and dates: each row's, or NaN.
+        words: For words and codes: the plain forms of all different ones, also the rare ones.
+        places: Each row's position in `words`, or -1.
+        withheld: For the owner, why the column's values are not described, if they may identify people.
     """
 
     column: SiteColumn
-    groups: Groups
+    is_filled: Mask
+    numbers: Float64 | None = None
+    words: tuple[str, ...] = ()
+    places: Int64 | None = None
     withheld: str | None = None
 
 
-def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[str, str] | None = None) -> SiteColumns:
-    """Return the names and kinds of the columns, and the words that at least `min_group` rows have.
+@dataclass(frozen=True)
+class SiteTables:
+    """All tables of a site as one. `columns` are keyed by their plain names, and the operator is told `said`."""
 
-    `withheld` gets the columns that may identify people, with the reason.
+    rows: int
+    columns: dict[str, Described]
+    said: SiteColumns
+
+
+def read_tables(folder: Path, options: SiteData, min_group: int) -> SiteTables:
+    """Return the site's columns with their rows.
 
     Raises:
         DataFileInvalid: the tables cannot be read, or do not show what a column is.
     """
     with for_the_owner(format_as_setting):
-        tables, columns = _read(folder, options)
+        tables, cells = _read(folder, options)
         try:
             ids = find_ids(tables, options)
-            described = [_column(name, cells, options, min_group, ids) for name, cells in columns.items()]
-            if withheld is not None:
-                withheld |= {column.column.name: column.withheld for column in described if column.withheld}
-            descriptions = tuple(column.column for column in described)
-            return SiteColumns(columns=descriptions, min_group=min_group, has_header=tables[0].has_header)
+            columns = {plain(name): _column(name, own, options, min_group, ids) for name, own in cells.items()}
+            descriptions = tuple(column.column for column in columns.values())
+            said = SiteColumns(columns=descriptions, min_group=min_group, has_header=tables[0].has_header)
         except ValidationError as error:
             # The contracts limit the number of columns, and the size of their names and words.
             raise DataFileInvalid(TOO_LARGE) from error
+    return SiteTables(sum(map(len, tables)), columns, said)
 
 
-def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group: int) -> npt.NDArray[np.int64]:
-    """Return the counts and sums that a question asks for.
+def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[str, str] | None = None) -> SiteColumns:
+    """Return the names and kinds of the columns, and the words that at least `min_group` rows have.
 
-    Raises:
-        DataFileInvalid: see `columns_of`.
-        WorkRefused: the site has fewer than `min_group` rows.
-            It does not answer with zeros, because it would then count among the sites that hide each other in a masked
-            sum, without hiding any.
+    `withheld` gets the columns that may identify people, with the reason. Raises as `read_tables` does.
     """
-    with for_the_owner(format_as_setting):
-        tables, columns = _read(folder, options)
-        if (rows := sum(map(len, tables))) < min_group:
-            raise WorkRefused(f"the tables have {rows:,} rows, and min_group is {min_group:,}", code="examples")
-        asked = {plain(column.name) for column in question.columns}
-        ids = find_ids(tables, options)
-        groups = {
-            plain(name): _column(name, cells, options, min_group, ids).groups
-            for name, cells in columns.items()
-            if plain(name) in asked
-        }
-    # A column that this site lacks gives zeros, so that the tallies of all sites have the same layout.
-    # `Groups(0, 0)` has no values and no gaps.
-    parts = (_counted(column, groups.get(plain(column.name), Groups(0, 0))) for column in question.columns)
-    return np.array([rows, *(number for part in parts for number in part)], np.int64)
-
-
-def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
-    """Return a column's part of a tally.
-
-    In order: the numbers of values, of gaps and of numbers; the digits of the sum and of the sum of squares; the count
-    of each word that is asked for; and the count in each bin.
-    """
-    numbers = groups.numbers
-    words = {plain(word): count for word, count in groups.words.items()}
-    # `digits` and `bins` are 0 if the question asks for no sums, or has no edges.
-    _, digits, _, bins = asked.sizes
-    sums = [0] * digits
-    if digits and len(numbers):
-        # The exact sums are too large for one integer, so each is split into digits that can be added over sites.
-        sums = encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
-    # All rows of a group fall into the bin of the group's mean. The arguments of `bincount` are each group's bin, its
-    # number of rows as the weight, and the least number of bins.
-    counts = np.bincount(np.searchsorted(asked.edges, groups.means, side="right"), groups.sizes, bins)[:bins]
-    return [
-        groups.values,
-        groups.gaps,
-        len(numbers),
-        *sums,
-        *(words.get(plain(word), 0) for word in asked.words),
-        *map(int, counts),
-    ]
+    tables = read_tables(folder, options, min_group)
+    if withheld is not None:
+        withheld |= {column.column.name: column.withheld for column in tables.columns.values() if column.withheld}
+    return tables.said
 
 
 def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells]]:
@@ -226,16 +192,19 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int, ids: str
     survey = ColumnSurvey(name)
     for table, place in cells:
         survey.add(table, place)
-    # As in `groups.py`, no count may show fewer than `min_group` rows: too few values count as gaps, and too few gaps
-    # as values.
+    is_filled = ~np.concatenate([table.numbers(place).gaps for table, place in cells])
+    other = Described(SiteColumn(name=name, kind="other" if survey.values >= min_group else "empty"), is_filled)
+    why = None
+    if not is_listed:
+        why = identifiers.by_name(name, survey.texts) or (
+            "its values repeat like the ids of people" if name == ids else None
+        )
+    # Too few values show no kind. Their words may still be frequent at other sites, and then count in a pooled sum.
     if survey.values < min_group:
-        return Described(SiteColumn(name=name, kind="empty"), Groups(0, survey.values + survey.gaps))
-    gaps = survey.gaps if survey.gaps >= min_group else 0
-    other = Described(SiteColumn(name=name, kind="other"), Groups(survey.values + survey.gaps - gaps, gaps))
-    if not is_listed and (why := identifiers.by_name(name, survey.texts)):
-        return other._replace(withheld=why)
-    if not is_listed and name == ids:
-        return other._replace(withheld="its values repeat like the ids of people")
+        may_identify = why or (not is_listed and identifiers.by_form(survey.texts.values()))
+        return other if may_identify else _words(other.column, cells, is_filled, min_group)
+    if why:
+        return replace(other, withheld=why)
     # This is the encoding that an import would choose, or a sentence if it would leave the column out. With `is_kept`,
     # it is asked again as for a column that the user insists on.
     proposal = survey.proposal()
@@ -243,20 +212,17 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int, ids: str
         proposal = replace(survey, is_kept=True).proposal()
     if isinstance(proposal, Number):
         values = np.concatenate([without_unit(table, at, proposal.unit).numbers(at).values for table, at in cells])
-        values = values[~np.isnan(values)]
-        why = None if is_listed else identifiers.by_numbers(values, min_group)
-        return other._replace(withheld=why) if why else _numbers(proposal, values, survey.gaps, min_group)
+        why = None if is_listed else identifiers.by_numbers(values[~np.isnan(values)], min_group)
+        return replace(other, withheld=why) if why else _numbers(proposal, values, min_group)
     if isinstance(proposal, Date):
         seconds = np.concatenate(
             [read_seconds(table, place, DateRule(proposal.day_first, proposal.zone)) for table, place in cells]
         )
         # Whether any date is written like 01/02/2024, for which the order of day and month matters.
         has_order = any(day_orders(distinct(table.columns[place])[0]) for table, place in cells)
-        seconds = seconds[~np.isnan(seconds)]
-        # Dates are described in calendar years with a fraction. `seconds` count from `START`.
-        groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
+        is_date = ~np.isnan(seconds)
         # If an import would learn no part of the date, a column in `describe_anyway` offers all parts in `SPANS`.
-        parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
+        parts = _parts_of_dates(seconds[is_date], min_group) or (tuple(SPANS) if is_listed else ())
         # `TREND` is the year. As in an import, it is left out if it only rises from row to row.
         parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
         column = SiteColumn(
@@ -266,71 +232,84 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int, ids: str
             day_first=proposal.day_first if has_order else None,
             zone=proposal.zone,
         )
-        return Described(column, groups) if parts else other
+        # Dates are described in calendar years with a fraction. `seconds` count from `START`.
+        return Described(column, is_date, START.year + seconds / YEAR) if parts else other
     if not isinstance(proposal, Category):
         return other
     if not is_listed and (why := identifiers.by_words(proposal.values)):
-        return other._replace(withheld=why)
-    groups = groups_of_words(_words(cells, min_group), survey.gaps, min_group)
-    words = sorted(word for word in groups.words if 0 < len(word) <= MAX_WORD_LENGTH)[:MAX_WORDS]
-    named = replace(groups, words={word: groups.words[word] for word in words})
-    return Described(SiteColumn(name=name, kind="words", words=words), named)
+        return replace(other, withheld=why)
+    return _words(SiteColumn(name=name, kind="words"), cells, is_filled, min_group)
 
 
-def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[str, ...]:
+def _list_usual(numbers: Float64, min_group: int) -> Float64:
+    """Return the different numbers, without outliers, and without rare ones if these are fewer than `min_group` rows.
+
+    So a few rows do not decide what a site says about a column.
+    """
+    ordered = np.sort(numbers)
+    different, rows = np.unique(ordered[ordered == clip_outliers(ordered, min_group)], return_counts=True)
+    is_frequent = rows >= min_group
+    return different[is_frequent] if is_frequent.any() and rows[~is_frequent].sum() < min_group else different
+
+
+def _parts_of_dates(seconds: Float64, min_group: int) -> tuple[str, ...]:
     """Return the parts of a date, such as the weekday, that an import would learn from this column.
 
     Outliers do not count towards the span of the dates, and times of day count only if `min_group` rows have one.
     """
-    days = round(np.ptp(years.different) * YEAR) / DAY if len(years.different) else 0
+    days = round(np.ptp(_list_usual(seconds, min_group))) / DAY
     has_times = int(np.count_nonzero(seconds % DAY)) >= min_group
     return tuple(date_parts(days, has_times=has_times))
 
 
-def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Described:
+def _numbers(found: Number, values: Float64, min_group: int) -> Described:
     """Describe a numeric column: as codes if it has only a few different whole numbers, and otherwise as numbers.
 
     *Codes* may stand for categories, so they are also counted like words. `found` is the encoding that an import would
-    choose, and `values` are the column's numbers without gaps.
+    choose, and `values` has each row's number, or NaN.
     """
-    groups = groups_of_numbers(values, gaps, min_group)
-    if (np.abs(groups.means) >= MAX_MAGNITUDE).any():
+    values = values + 0.0  # -0 becomes 0
+    is_filled = ~np.isnan(values)
+    usual = _list_usual(values[is_filled], min_group)
+    if (np.abs(usual) >= MAX_MAGNITUDE).any():
         raise DataFileInvalid(
             f"{found.name} has a number of {MAX_MAGNITUDE:.0e} or more: "
             "expected smaller ones, or missing with it if it stands for a gap"
         )
-    if len(groups.different) > MAX_WHOLE or (groups.different % 1).any():
-        return Described(
-            SiteColumn(
-                name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands
-            ),
-            groups,
+    if len(usual) > MAX_WHOLE or (usual % 1).any():
+        column = SiteColumn(
+            name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands
         )
-    words = {
-        # A code is named only if enough rows really have it. Its count is that of its group, which others may have
-        # joined.
-        spell_number(float(code)): int(groups.sizes[groups.means == code].sum())
-        for code in groups.different
-        if (values == code).sum() >= min_group
-    }
-    column = SiteColumn(name=found.name, kind="codes", words=tuple(words), unit=found.unit)
-    return Described(column, replace(groups, words=words))
+        return Described(column, is_filled, values)
+    codes, rows = np.unique(values[is_filled], return_counts=True)
+    words = tuple(map(spell_number, codes.tolist()))
+    named = [word for word, count in zip(words, rows, strict=True) if count >= min_group]
+    column = SiteColumn(name=found.name, kind="codes", words=named, unit=found.unit)
+    return Described(column, is_filled, values, words, np.where(is_filled, np.searchsorted(codes, values), -1))
 
 
-def _words(cells: Cells, min_group: int) -> Counter[str]:
-    """Return the number of rows with each word, ignoring differences of case and spacing.
+def _words(column: SiteColumn, cells: Cells, is_filled: Mask, min_group: int) -> Described:
+    """Describe a column by its words, ignoring differences of case and spacing.
 
     A word is named by its most frequent spelling if at least `min_group` rows have that, and otherwise in lower case.
     """
     spellings = Counter[str]()
+    # A word's plain form -> its position.
+    known = dict[str, int]()
+    places = []
     for table, place in cells:
         texts, codes = index_words(table, place)
         rows = np.bincount(codes[~table.numbers(place).gaps], minlength=len(texts)).tolist()
-        for text, count in zip(texts, rows, strict=True):
-            spellings[" ".join(text.split())] += count
+        positions = np.full(len(texts), -1)
+        for position in np.flatnonzero(rows):
+            spellings[" ".join(texts[position].split())] += rows[position]
+            positions[position] = known.setdefault(plain(texts[position]), len(known))
+        places.append(positions[codes])
     chosen = dict[str, str]()
     counts = Counter[str]()
-    for text, count in (+spellings).most_common():
-        # The most frequent spelling comes first, and so names the word. The `+` above drops spellings without rows.
+    for text, count in spellings.most_common():
+        # The most frequent spelling comes first, and so names the word.
         counts[chosen.setdefault(plain(text), text if count >= min_group else plain(text))] += count
-    return counts
+    named = sorted(word for word, count in counts.items() if count >= min_group and 0 < len(word) <= MAX_WORD_LENGTH)
+    column = column.model_copy(update={"words": tuple(named[:MAX_WORDS])})
+    return Described(column, is_filled, None, tuple(known), np.where(is_filled, np.concatenate(places), -1))

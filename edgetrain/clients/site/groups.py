@@ -1,147 +1,156 @@
-"""Divide a column's rows into groups of at least `min_group` rows, so that its statistics show no single row.
+"""Divide a site's rows so that no sum and no rank shows fewer than `min_group` of them (ADR 32).
 
-The operator may ask a site about its tables in order to generate a task. `describing.py` answers every such question
-from these groups, and `min_group` comes from the site's policy. The groups do not depend on a question, so comparing
-the answers to several questions shows no smaller group either.
+Nothing here depends on a question's edges, probes or times, so comparing the answers to several shows no smaller group.
 
-A *gap* is a cell without a value. A value is *frequent* if at least `min_group` rows have it, and otherwise *rare*. A
-row *counts as* a value if the statistics use that value in place of the row's own.
-
-- The rows of a frequent value are a group, and so are the gaps.
-- Rare words are one group together. Rare numbers are sorted and cut into groups of nearly equal size. Each row there
-  counts as its group's rounded mean, also in sums, because exact sums would be equations for the single numbers.
-- Outliers count as the nearest other number, and have no part in a mean.
-- Rows that are too few for a group join another, because leaving them out would show how many they are. Among words,
-  they count as the most frequent one. Among numbers, gaps count as the median, and rare numbers as the nearest frequent
-  one.
-- If a column has too few values, all its rows count as gaps.
+- A *block* is `min_group` or a few more numbers of neighbouring rank. Histograms, quartiles and rounded times know a
+  number only by its block.
+- A *group* is the rows with one word in the column `by`. The *rest* is the rows that are in no group.
+- *Outliers* are fewer than `min_group` numbers far from the others. They *dominate* if a deviation would show them.
 """
 
-from collections import Counter
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+import math
+from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
+from edgetrain.common.array_types import Array, Float64, Int64, UInt64
+from edgetrain.common.equal_rows import Mask
 from edgetrain.federated.small_groups import count_outer, find_fences
 
-Numbers = npt.NDArray[np.float64]
-Counts = npt.NDArray[np.int64]
 #: A number is an outlier if it is outside the range of the inner numbers by more than this fraction of that range.
 REACH: Final = 0.5
+#: The largest share of the squared distances from the median that all outliers may have, and that one may have.
+MAX_OUTLIERS_SHARE: Final = 0.9
+MAX_OUTLIER_SHARE: Final = 0.5
+#: In a pooled sum, a number is known to the largest power of ten that is at most this share of the deviation.
+POOLED_STEP: Final = 0.25
 
 
 @dataclass(frozen=True)
-class Groups:
-    """A column, as far as a site may describe it.
+class Blocks:
+    """Numbers as a site may describe them: each lies between its `lows` and `highs`, and counts as its `means`.
 
-    `values` and `gaps` count the rows with and without a value, and `words` those with each frequent word. Numbers are
-    in groups with these `means` and `sizes`. `different` has the distinct numbers that enter a mean, and is never sent.
+    All three are sorted, and have an item for each number. An outer block has an infinite bound.
     """
 
-    values: int
-    gaps: int
-    words: Mapping[str, int] = field(default_factory=dict)
-    means: Numbers = field(default_factory=lambda: np.empty(0))
-    sizes: Counts = field(default_factory=lambda: np.empty(0, np.int64))
-    different: Numbers = field(default_factory=lambda: np.empty(0))
-
-    @property
-    def numbers(self) -> Numbers:
-        """Return the number that each row counts as."""
-        return np.repeat(self.means, self.sizes)
+    lows: Float64
+    means: Float64
+    highs: Float64
 
 
-def groups_of_words(counts: Counter[str], gaps: int, min_group: int) -> Groups:
-    """Return the groups of a column of words. `counts` has the rows with each word, and `gaps` those without any.
-
-    The rare words are not listed: their rows are the part of `values` that `words` does not account for.
-    """
-    rows = counts.total() + gaps
-    words = {word: count for word, count in counts.most_common() if count >= min_group}
-    rare = counts.total() - sum(words.values())
-    if not words and rare < min_group:
-        return Groups(0, rows)
-    if words:
-        # Gaps or rare words that are too few for a group count as the most frequent word.
-        words[next(iter(words))] += sum(few for few in (gaps, rare) if few < min_group)
-    gaps = gaps if gaps >= min_group else 0
-    return Groups(rows - gaps, gaps, words)
-
-
-def groups_of_numbers(numbers: Numbers, gaps: int, min_group: int) -> Groups:
-    """Return the groups of a column of numbers, whose `words` are empty.
-
-    `numbers` has the value of each row that has one, and `gaps` is the number of the other rows.
-    """
-    rows = len(numbers) + gaps
-    if len(numbers) < min_group:
-        return Groups(0, rows)
-    gaps = gaps if gaps >= min_group else 0
-    ordered = np.sort(numbers + 0.0)  # -0 becomes 0
-    first, end = _without_outliers(ordered, min_group)
-    # `counted` has, for each row, the position of the number that it counts as, among the numbers without outliers.
-    # Outliers are clipped to the nearest end, and gaps that are too few for a group point at the median.
-    median = np.full(rows - gaps - len(ordered), len(ordered) // 2)
-    counted = np.sort(np.concatenate([np.arange(len(ordered)).clip(first, end - 1), median])) - first
-    ordered = ordered[first:end]
-    # `different`, `counts` and `is_frequent` have an item for each distinct number. `which` and `is_rare` have one for
-    # each item of `ordered`.
-    different, which, counts = np.unique(ordered, return_inverse=True, return_counts=True)
-    is_frequent = counts >= min_group
-    is_rare = ~is_frequent[which]
-    frequent = different[is_frequent]
-    # Each frequent number is a group, with all rows that count as it.
-    sizes = np.bincount(which[counted])[is_frequent]
-    rare = ordered[is_rare]
-    # For each row that counts as a rare number, the position of that number in `rare`.
-    of_rare = (is_rare.cumsum() - 1)[counted[is_rare[counted]]]
-    # The rare numbers are too few for a group, so each counts as the nearest frequent one.
-    if len(frequent) and len(rare) < min_group:
-        # The distances have the shape [rare rows, frequent numbers].
-        np.add.at(sizes, np.abs(rare[of_rare][:, None] - frequent).argmin(1), 1)
-        return Groups(rows - gaps, gaps, {}, frequent, sizes, frequent)
-    # Otherwise the rare rows are cut into as many groups of nearly equal size as `min_group` allows. Group i has the
-    # rows `cuts[i]:cuts[i + 1]`, and its mean is that of `rare[starts[i]:ends[i]]`.
-    count = len(of_rare) // min_group
-    cuts = np.arange(count + 1) * len(of_rare) // count
-    # Gaps and outliers help to fill a group, but add no number to its mean. So a slice is widened to `min_group` real
-    # numbers, or to all of `rare` if that has fewer.
-    starts = of_rare[cuts[:-1]].clip(max=max(len(rare) - min_group, 0))
-    ends = np.maximum(of_rare[cuts[1:] - 1] + 1, starts + min_group).clip(max=len(rare))
-    means = np.append(frequent, _rounded_means(rare, starts, ends))
-    return Groups(rows - gaps, gaps, {}, means, np.append(sizes, np.diff(cuts)), different)
-
-
-def _without_outliers(ordered: Numbers, min_group: int) -> tuple[int, int]:
-    """Return the start and the end of the slice of sorted numbers that is left without the outliers.
-
-    At each end, fewer than `min_group` numbers can be outliers.
-    """
+def clip_outliers(ordered: Float64, min_group: int) -> Float64:
+    """Return sorted numbers with each outlier replaced by the nearest other number."""
     outer = count_outer(len(ordered), min_group)
     low, high = find_fences(ordered[outer], ordered[-1 - outer], REACH)
-    return int(np.searchsorted(ordered, low)), int(np.searchsorted(ordered, high, side="right"))
+    return ordered.clip(ordered[np.searchsorted(ordered, low)], ordered[np.searchsorted(ordered, high, "right") - 1])
 
 
-def _rounded_means(ordered: Numbers, starts: Counts, ends: Counts) -> Numbers:
-    """Return the rounded mean of each slice `ordered[starts[i]:ends[i]]` of sorted numbers.
+def make_blocks(numbers: Float64, min_group: int, *, is_pooled: bool = False) -> Blocks:
+    """Return the blocks of at least `min_group` numbers, or of none.
 
-    A mean is rounded to a multiple of a step. The step is the power of two between a quarter and a half of the slice's
-    range. If most numbers of the slice are whole, the step is at least 1, so that the mean is whole too.
+    A block's bounds are rounded outwards, unless `min_group` rows have that very number. With `is_pooled`, a number
+    outside the two outer blocks is also bounded by its own rounded value.
     """
+    if not len(numbers):
+        return Blocks(numbers, numbers, numbers)
+    ordered = np.sort(numbers)
+    usual = clip_outliers(ordered, min_group)
+    count = len(ordered) // min_group
+    cuts = np.arange(count + 1) * len(ordered) // count
+    sizes = np.diff(cuts)
+    first = cuts[:-1]
+    last = cuts[1:] - 1
+    # Half of each block's range. Halving first keeps the difference of two huge numbers from overflowing.
+    reach = usual[last] / 2 - usual[first] / 2
+    is_frequent = np.searchsorted(ordered, ordered, "right") - np.searchsorted(ordered, ordered) >= min_group
+    lows = np.where(is_frequent[first], ordered[first], _round_outwards(usual[first], reach)[0])
+    highs = np.where(is_frequent[last], ordered[last], _round_outwards(usual[last], reach)[1])
+    lows[0] = lows[0] if is_frequent[0] else -np.inf
+    highs[-1] = highs[-1] if is_frequent[-1] else np.inf
+    lows = np.repeat(lows, sizes)
+    highs = np.repeat(highs, sizes)
+    if is_pooled:
+        inner = slice(cuts[1], cuts[-2])
+        below, above = _round_outwards(ordered[inner], POOLED_STEP * usual.std())
+        lows[inner] = np.maximum(lows[inner], below)
+        highs[inner] = np.minimum(highs[inner], above)
+    # A mean is rounded to the power of two between a quarter and a half of the block's range, because exact means
+    # would be equations for the single numbers. If most numbers are whole, so is the mean.
+    steps = np.ldexp(1.0, np.frexp(reach)[1] - 1)
+    steps = np.where(np.add.reduceat(1.0 * (usual % 1 == 0), first) > sizes / 2, np.maximum(steps, 1), steps)
+    means = np.where(reach == 0, usual[first], np.round(np.add.reduceat(usual, first) / sizes / steps) * steps + 0.0)
+    return Blocks(np.sort(lows), np.sort(np.repeat(means, sizes)), np.sort(highs))
 
-    def means(numbers: Numbers) -> Numbers:
-        # `reduceat` sums from each index to the next. The indices alternate between starts and ends, so every second
-        # sum is a slice's. The appended 0 lets an end lie behind the last number.
-        sums: Numbers = np.add.reduceat(np.append(numbers, 0), np.c_[starts, ends].ravel())[::2]
-        return sums / (ends - starts)
 
-    low = ordered[starts]
-    high = ordered[ends - 1]
-    # The largest power of two that is at most half the range.
-    steps = np.ldexp(1.0, np.frexp(high / 2 - low / 2)[1] - 1)
-    steps = np.where(means((ordered % 1 == 0).astype(np.float64)) > 1 / 2, np.maximum(steps, 1), steps)
-    # A slice of equal numbers has no range, and keeps its number. Adding 0.0 turns -0.0 into 0.0.
-    return np.where(low == high, low, np.round(means(ordered) / steps) * steps + 0.0)
+def _round_outwards(numbers: Float64, most: Array) -> tuple[Float64, Float64]:
+    """Round numbers down and up, to the largest power of ten that is at most `most`, or to 1 if that is 0."""
+    power = np.floor(np.log10(np.where(most > 0, most, 1).clip(1e-300)))
+    # Dividing by a power of ten gives the same float as reading the decimal number, and multiplying by 0.1 does not.
+    factor = 10.0 ** np.maximum(power, 0)
+    divisor = 10.0 ** np.maximum(-power, 0)
+    steps = np.round(numbers / factor * divisor)
+    nearest = steps * factor / divisor
+    return (steps - (nearest > numbers)) * factor / divisor, (steps + (nearest < numbers)) * factor / divisor
+
+
+def is_dominated(numbers: Float64, min_group: int, max_single: float = 1) -> bool:
+    """Return whether the deviation of some numbers would show their outliers, or one with more than `max_single`."""
+    ordered = np.sort(numbers)
+    is_outlier = ordered != clip_outliers(ordered, min_group)
+    if not is_outlier.any():
+        return False
+    distances = np.abs(ordered / 2 - ordered[len(ordered) // 2] / 2)
+    squares = (distances / distances.max()) ** 2
+    shares = squares[is_outlier] / squares.sum()
+    return bool(shares.sum() > MAX_OUTLIERS_SHARE or shares.max() > max_single)
+
+
+def choose_summed(numbers: Float64, min_group: int) -> Mask:
+    """Return which rows of a column go into its sums: all with a number, unless outliers dominate.
+
+    The `min_group` numbers that are furthest from the median are then left out, so that they hide each other.
+    """
+    rows = np.flatnonzero(~np.isnan(numbers))
+    while len(rows) >= min_group and is_dominated(numbers[rows], min_group, MAX_OUTLIER_SHARE):
+        own = numbers[rows]
+        rows = rows[np.lexsort((own, np.abs(own / 2 - np.median(own / 2))))[:-min_group]]
+    is_summed = np.zeros(len(numbers), np.bool_)
+    is_summed[rows] = len(rows) >= min_group
+    return is_summed
+
+
+def divide_rows(groups: Int64, count: int, lots: UInt64, min_group: int) -> Int64:
+    """Return each row's group, or `count` for the rest.
+
+    A small rest would be the difference between all rows and the groups. So the largest group fills it up.
+
+    Args:
+        groups: each row's position among the frequent words of the column `by`, or `count` if it has none of them.
+        count: the number of those words.
+        lots: a pseudo-random number for each row, which chooses the rows that move.
+        min_group: the fewest rows of a group, and of the rest.
+    """
+    sizes = np.bincount(groups, minlength=count + 1)
+    if not count or not 0 < sizes[-1] < min_group:
+        return groups
+    rows = np.flatnonzero(groups == sizes[:-1].argmax())
+    lacking = min_group - sizes[-1]
+    if len(rows) - lacking >= min_group:
+        rows = rows[np.argsort(lots[rows], kind="stable")[:lacking]]
+    groups = groups.copy()
+    groups[rows] = count
+    return groups
+
+
+def choose_shown(sizes: Int64, is_wanted: Mask, min_group: int) -> Mask:
+    """Return which groups may show a sum over `sizes` numbers: those that are wanted and large enough.
+
+    The sum over all rows is known, so at least two groups are held back, or none. The last, which is the rest, goes
+    first, because nobody asks for it.
+    """
+    is_shown = (is_wanted & (sizes >= min_group)) | (sizes == 0)
+    while (is_shown & (sizes > 0)).any() and ((~is_shown).sum() == 1 or 0 < sizes[~is_shown].sum() < min_group):
+        costs = np.where(is_shown & (sizes > 0), np.append(sizes[:-1], 0), math.inf)
+        is_shown[costs.argmin()] = False
+    return is_shown

@@ -21,6 +21,7 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
+from edgetrain.clients.shared.rules import count_pooled_sites
 from edgetrain.contracts import Invitation, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.inputs.declarations import find_settings
 
@@ -33,6 +34,10 @@ SUMS: Final = (
     'With "sums" in shares, trees or a linear layer get exact sums about groups that the operator chooses. '
     "They can show single rows, "
     "also with masks: min_group holds only for an update as a whole, and min_steps does not apply"
+)
+POOLING: Final = (
+    "With min_pooled_sites, a description of that many sites is exact: this site's small counts go into the masked "
+    "sum, and Edgetrain hides the totals that are small. An operator that changes its software can read those totals"
 )
 #: The first two digits of the results of `round_size`. 100 continues into the next power of ten.
 ROUND_SIZES: Final = (10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100)
@@ -137,4 +142,6 @@ def policy_words(
     budget = [] if has_other else [budget_words(policy.max_example_epsilon, [spec], counts_people=counts_people)]
     if "sums" in rules.shares and not (policy.max_epsilon or policy.max_example_epsilon):
         budget.append(SUMS)
+    if "statistics" in rules.shares and count_pooled_sites(policy, rules) is not None:
+        budget.append(POOLING)
     return budget if policy.peers else [*budget, keeper_words(rules.mask_keeper, invitation)]

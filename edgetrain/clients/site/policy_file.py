@@ -20,7 +20,7 @@ from typing import Any, Final, cast, get_args
 
 from pydantic import ValidationError
 
-from edgetrain.clients.site.plain_words import SUMS, budget_words, keeper_words
+from edgetrain.clients.site.plain_words import POOLING, SUMS, budget_words, keeper_words
 from edgetrain.common.bounded_reads import read_bounded_file
 from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.text.json_reading import read_json
@@ -38,6 +38,8 @@ from edgetrain.inputs.tables.cells import THOUSANDS
 
 POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118
+#: A new policy's `min_pooled_sites`. With two sites, each could subtract its own counts from the total.
+MIN_POOLED_SITES: Final = 3
 ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
 #: Lines for a generated policy: `OWN_ORDER` if a trainer makes its own batches, `OWN_READING` if it reads the files
 #: itself, and `PERSONS` if it does not.
@@ -207,6 +209,7 @@ def first_policy(
             # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
             *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
             *_set(min_group=defaults.min_group),
+            *((*_comment(POOLING), *_set(min_pooled_sites=MIN_POOLED_SITES)) if epsilon is None and not reads else ()),
             "",
             f"[tasks.{name}.read]",
             *_set(test_share=defaults.read.test_share),

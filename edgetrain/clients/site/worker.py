@@ -29,8 +29,8 @@ from edgetrain.clients.shared.handing_over import hash_program, open_output, rea
 from edgetrain.clients.shared.kept_sides import Divided, KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.results import bind_to_data, check_nothing_removed, list_versions
 from edgetrain.clients.shared.turn import Turns
-from edgetrain.clients.site import describing
 from edgetrain.clients.site.alone import compare, make_site_model, train_site_alone
+from edgetrain.clients.site.answering import answer_question
 from edgetrain.clients.site.places import OpenData, as_placed
 from edgetrain.clients.site.trainer_files import delivery_of
 from edgetrain.common.cores import Limited, limited_to
@@ -55,7 +55,6 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
-from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.models.evaluation.personal_words import describe_personal_model
 from edgetrain.models.runtime.programs import Load, Program, load_built
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -280,7 +279,7 @@ class Worker:
         allowed = policy.tasks[order.terms.task]
         model = order.model
         if model is None:
-            return SiteOutput(result=_described(opened[0], order, policy)), b""
+            return SiteOutput(result=answer_question(self._store, opened[0], order, policy)), b""
         program = self._turns.program_of(model)
         divided = self._divide(policy, order, program, opened, notes)
         examples = divided.examples
@@ -375,14 +374,3 @@ def _code_of(error: Exception) -> RefusalCode:
     if isinstance(error, WorkRefused):
         return error.code
     return "data" if isinstance(error, DataFileInvalid) else "failed"
-
-
-def _described(folder: Path, order: SiteOrder, policy: SitePolicy) -> SiteResult:
-    """Return the answer to a question about the site's tables."""
-    allowed = policy.tasks[order.terms.task]
-    question = order.terms.question
-    if question is None:
-        columns = describing.columns_of(folder, allowed.read, allowed.min_group)
-        return SiteResult(columns=columns.model_copy(update={"shares_sums": rules.allows_sums(policy, allowed)}))
-    numbers = describing.tally_of(folder, allowed.read, question, allowed.min_group)
-    return SiteResult(tally=encode_tally(numbers, order.terms, order.site, order.peers))

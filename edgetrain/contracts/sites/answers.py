@@ -41,6 +41,14 @@ REFUSALS: Final[dict[RefusalCode, str]] = {
         "which --secure-aggregation gives"
     ),
     "cohort": "its policy requires more sites in each sum, or exactly its peers",
+    "subset": (
+        "it was described exactly together with other sites, and a description without them would show a site's small "
+        "groups; ask at least the same sites, or ask the owners to raise description_series"
+    ),
+    "difference": (
+        "next to an earlier description, this one would show a few people: its rows or groups are nearly the same; "
+        "its owner finds the cause and the remedy with `edgetrain site log`"
+    ),
     "repeated": (
         "it has used this round's masks for a result that it no longer has, and may not use them again; start a new run"
     ),

@@ -9,6 +9,7 @@ site's tables (`columns` or `tally`). To *wake* a site is to invoke a Lambda fun
 from a *nonce*, which differs between runs and between kinds of work.
 """
 
+import hashlib
 from typing import Annotated, Final, Literal
 
 from pydantic import AwareDatetime, Field, model_validator
@@ -132,6 +133,11 @@ class SiteTerms(Contract):
     masks: Masks | PeerMasks | None = optional("How to mask a tally. Its nonce differs from that of updates.")
     question: TallyQuestion | None = optional("For the work `tally`.")
     alone: Alone | None = optional("For the work `evaluate`.")
+
+    @property
+    def question_nonce(self) -> str:
+        """Return the nonce of a question's masks. It is a hash of the terms, so one sum has only one question."""
+        return hashlib.sha256(self.model_dump_json(exclude={"masks"}).encode()).hexdigest()[:32]
 
     def has_same_work(self, other: "SiteTerms") -> bool:
         """Return whether both terms ask for the same answer, that is, are equal except for `alone`."""

@@ -71,6 +71,16 @@ class TaskPolicy(Contract):
         ge=1,
         description="Nothing is reported about fewer examples. With `sums`, that holds only for a whole update.",
     )
+    min_pooled_sites: int | None = optional(
+        "In a masked description of at least this many sites, `min_group` holds for the total, "
+        "and the site's own small counts go into the sum. Default: never.",
+        ge=2,
+    )
+    description_series: int | None = optional(
+        "The site refuses a description that differs from an earlier one by a few people. "
+        "With a higher number here, it forgets the earlier ones. Default: 1.",
+        ge=1,
+    )
     order: Literal["secret", "seed", "trainer"] | None = optional(
         "What decides the order of the examples without DP-SGD. "
         "`seed` gives a simulation's batches, and lets the operator single out rows. `trainer` is `secret`, but "

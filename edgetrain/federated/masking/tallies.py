@@ -2,7 +2,7 @@
 
 A *tally* is a vector of counts from a client's test set, such as its right answers. `sums/tallies.py` adds them.
 
-`clients/shared/turn.py` calls this for a test set, and `clients/site/worker.py` for the statistics of a site's tables.
+`clients/shared/turn.py` calls this for a test set, and `clients/site/answering.py` for a site's description.
 
 A *mask* is pseudo-random numbers that the client adds to its counts. It is removed only from the sum: either the *mask
 keeper* reveals the sum of all masks, or the masks of sites that are *peers* cancel each other (`drawing.py`).

@@ -4,7 +4,7 @@ A tally is a vector of int64, but it also has to carry sums of real numbers of u
 So a client computes such a sum as a fraction, and `encode_digits` cuts it into digits. Tallies are added digit by
 digit, without carrying, and `decode_digits` does the carrying at the end.
 
-The descriptions of tables (`clients/site/describing.py`) and the metrics of predicted numbers
+The descriptions of tables (`clients/site/tallying.py`) and the metrics of predicted numbers
 (`models/runtime/metrics/tally_parts.py`) use this.
 """
 

@@ -206,14 +206,14 @@ class Predictions(ArrayOperations):
 
     def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
-        labels = [*map(_as_text, self.labels)]
+        labels = [*map(as_spreadsheet_text, self.labels)]
         # First come the columns that say which input a row is about. The others depend on the model: a detector, one
         # with several heads, one with an answer for each row, or one with an answer for each step.
         leading = dict[str, Iterable[Any]]()
         if self.files is not None:
-            leading["file"] = map(_as_text, self.files)
+            leading["file"] = map(as_spreadsheet_text, self.files)
         if self.series is not None:
-            leading["series"] = map(_as_text, self.series)
+            leading["series"] = map(as_spreadsheet_text, self.series)
         if self.starts is None or self.ends is None:
             leading["line"] = self.lines.tolist()
         else:
@@ -222,7 +222,7 @@ class Predictions(ArrayOperations):
             leading["at"] = self.at
             labels = ["prediction" if label in leading else label for label in labels]
         if self.classes is not None:
-            escaped = {name: _as_text(name) for name in {*self.classes}}
+            escaped = {name: as_spreadsheet_text(name) for name in {*self.classes}}
             leading["prediction"] = map(escaped.get, self.classes)
         places = zip(*leading.values(), strict=True)
         if self.objects is not None:
@@ -236,8 +236,10 @@ class Predictions(ArrayOperations):
             return
         if self.outputs:
             titles, cells = zip(*list_head_columns(self), strict=True)
-            yield [*leading, *map(_as_text, titles)]
-            texts = (map(_as_text if one.dtype == object else "{:.7g}".format, one.tolist()) for one in cells)
+            yield [*leading, *map(as_spreadsheet_text, titles)]
+            texts = (
+                map(as_spreadsheet_text if one.dtype == object else "{:.7g}".format, one.tolist()) for one in cells
+            )
             yield from zip(*leading.values(), *texts, strict=True)
             return
         if self.values.ndim == 2:  # rows, labels
@@ -537,7 +539,7 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
     )
 
 
-def _as_text(text: str) -> str:
+def as_spreadsheet_text(text: str) -> str:
     """Return a name with escapes for control characters, and an apostrophe before whatever looks like a formula.
 
     A spreadsheet that opens the CSV file would otherwise run it. A number such as -1 stays as it is.

@@ -116,52 +116,53 @@ class Questions:
 
         Sites with too few rows are left out of later tallies, unless their peers' masks need them.
         """
-        _, outcomes = self._answers("columns", None, None)
+        outcomes = self._answers(self._make_terms("columns"))
         by_site = {
             one.site: one.result.columns
             for one in outcomes
             if one.result is not None and one.result.columns is not None
         }
         self._require(by_site)
-        if self._peers is None:
-            self._sites = tuple(site for site in self._sites if by_site[site].can_tally)
+        large = tuple(site for site in self._sites if by_site[site].can_tally)
+        if self._peers is None and large != self._sites:
+            self._sites = large
+            # Whether a site can pool depends on the other sites of the sum.
+            if any(columns.can_pool for columns in by_site.values()) and large:
+                by_site |= zip(large, self.columns(), strict=True)
+        if self._peers is None and self._keeper is None:
+            return [columns.model_copy(update={"can_pool": False}) for columns in by_site.values()]
         return list(by_site.values())
 
     def tally(self, question: TallyQuestion) -> Int64:
         """Return the sum of all sites' answers."""
         # `fewest` is the number of all sites, so that no sum of only some of them can be unmasked. Each question has a
-        # new nonce, and so new masks.
+        # new id, and so a new nonce and new masks.
+        terms = self._make_terms("tally", question)
+        nonce = terms.question_nonce
         masks: Masks | PeerMasks | None = None
         if self._peers is not None:
-            masks = PeerMasks(
-                peers=self._peers, nonce=secrets.token_hex(16), fewest=len(self._sites), weighting="uniform"
-            )
+            masks = PeerMasks(peers=self._peers, nonce=nonce, fewest=len(self._sites), weighting="uniform")
         elif self._keeper is not None:
             keeper = self._ask_keeper()
             masks = Masks(
-                keeper=keeper.key,
-                nonce=secrets.token_hex(16),
-                fewest=len(self._sites),
-                weighting="uniform",
-                version=keeper.version,
+                keeper=keeper.key, nonce=nonce, fewest=len(self._sites), weighting="uniform", version=keeper.version
             )
-        terms, outcomes = self._answers("tally", question, masks)
+        terms = terms.model_copy(update={"masks": masks})
+        outcomes = self._answers(terms)
         summed = sum_tallies(tallies_in(outcomes), question.size, terms, self._keeper)
         self._require(summed.clients)
         if summed.total is None:
             raise SitesFailed(f"the answers have no sum: {summed.why}")
         return summed.total
 
-    def _answers(
-        self, work: SiteWork, question: TallyQuestion | None, masks: Masks | PeerMasks | None
-    ) -> tuple[SiteTerms, Sequence[SiteOutcome]]:
-        """Give all sites one question, wait for them, and return the question's terms and their outcomes."""
-        now = time.time()
+    def _make_terms(self, work: SiteWork, question: TallyQuestion | None = None) -> SiteTerms:
         # Sites take work only as a round of a run, so the question poses as the first round of a new one.
         name = fresh_run_id("describe", datetime.now(UTC))
-        terms = SiteTerms(
-            work=work, task=self._task, run_id=name, round=1, sites=self._sites, masks=masks, question=question
-        )
+        return SiteTerms(work=work, task=self._task, run_id=name, round=1, sites=self._sites, question=question)
+
+    def _answers(self, terms: SiteTerms) -> Sequence[SiteOutcome]:
+        """Give all sites one question, wait for them, and return their outcomes."""
+        now = time.time()
         jobs = {
             site: SiteJob(
                 terms=terms,
@@ -184,13 +185,16 @@ class Questions:
             # With this refusal, a site's policy does not let it share statistics.
             if any(one.result is not None and one.result.refusal == "shares" for one in outcomes):
                 raise SitesFailed(f"not all sites have answered: {failed}. {FROM_BOUNDS.format(task=self._task)}")
+            # Asking again, or asking fewer sites, does not help against the guard of earlier descriptions.
+            if any(one.result is not None and one.result.refusal in ("subset", "difference") for one in outcomes):
+                raise SitesFailed(f"not all sites have answered: {failed}")
             others = (
                 ", or name the others with --sites"
                 if self._peers is None
                 else ": peers have no sum without all of them"
             )
             raise SitesFailed(f"not all sites have answered: {failed}. Try again{others}")
-        return terms, outcomes
+        return outcomes
 
     def _require(self, answered: Collection[str]) -> None:
         if invalid := [site for site in self._sites if site not in answered]:

@@ -196,16 +196,26 @@ class Sites:
         task: str | Path,
         sites: str | Sequence[str] | None = None,
         *,
+        by: str | None = None,
+        label_column: str | None = None,
+        event_column: str | None = None,
+        time_step: float | None = None,
+        save: str | Path | None = None,
         wait: float = limits.SITE_WAIT_SECONDS,
         secure_aggregation: bool = True,
     ) -> "Description":
-        """Return counts, gaps, means, deviations and histograms of the sites' tables.
+        """Return counts, means, deviations, quartiles and survival curves of the sites' tables.
 
-        The figures are those of all sites together, and leave out small groups.
+        The figures are those of all sites together. Each is exact, or else hidden or bounded (docs/sites.md).
 
         Args:
             task: The name or the file of the task that the sites were invited for.
             sites: Their names. Default: all that have joined for the task and are not suspended.
+            by: Also describe each group of rows with the same word or code in this column.
+            label_column: For Kaplan-Meier curves, the column of times. Default: that of a survival task.
+            event_column: The column that says whether the event has happened. Default: that of a survival task.
+            time_step: The distance of the curves' times. Default: a round one, which gives at most about 20.
+            save: A folder for the table and the curves, as CSV, JSON and SVG.
             wait: The most seconds to wait for the answers to each of a few questions.
             secure_aggregation: Whether the sites mask their sums. False lets you read those of each site.
 
@@ -213,16 +223,24 @@ class Sites:
             SiteInvalid: A site has not joined for the task, is suspended, or has other peers than these sites; or
                 their sums cannot be masked.
             SitesFailed: A site has refused, or has not answered.
+            UsageError: A column cannot give groups, times or events.
         """
+        from edgetrain.common.text.paths import from_home
         from edgetrain.datasets.tables.descriptions import describe
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.sdk.sites.asking import Questions, choose_sites
+        from edgetrain.sdk.sites.description_files import check_folder, save_description
         from edgetrain.sdk.sites.inviting import find_keeper, name_to_be, site_store
+        from edgetrain.sdk.sites.tasks import choose_follow_up, list_expected_words
+        from edgetrain.server.state.fleet.enrolling import task_for_sites
         from edgetrain.server.state.fleet.sites import region_of, waking
 
         session = self._session
         # The task need not exist yet, so its name may come from the name of a file that will be written.
         name = name_to_be(format_task_argument(task))
+        spec = task_for_sites(session.federation.data, session.federation.models, name).spec
+        follow_up = choose_follow_up(spec, label_column, event_column, time_step)
+        folder = None if save is None else check_folder(from_home(save))
         store = site_store(session)
         connection = session.connection
         chosen = choose_sites(
@@ -245,9 +263,13 @@ class Sites:
         session.reporter.note(f"Asking {', '.join(chosen)}, {questions.visibility} ...")
         # `describe` asks the sites through these two methods: for their columns, and for tallies of their values. Each
         # call waits for the answers.
-        description = describe(questions.columns, questions.tally, chosen)
+        description = describe(
+            questions.columns, questions.tally, chosen, by=by, follow_up=follow_up, expected=list_expected_words(spec)
+        )
         for note in description.notes:
             session.reporter.note(f"{note}.")
+        if folder is not None:
+            session.reporter.note(f"Saved {', '.join(save_description(description, folder))} in {folder}.")
         return description
 
     def write_task(

@@ -1,20 +1,64 @@
-"""Write the file of a task from the description of the sites' tables.
+"""Write the file of a task from the description of the sites' tables, and say what an existing task asks of one.
 
 A *site* is an organisation that trains on its own data, which the operator never sees. The *description* summarises the
 columns of all sites' tables together, and is enough to generate the task's Python file.
 """
 
 from collections.abc import Sequence
+from numbers import Real
 from pathlib import Path
 
 from edgetrain.common.options import list_texts
-from edgetrain.contracts import Description
+from edgetrain.common.text.names import plain
+from edgetrain.contracts import Description, TaskSpec
 from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.sites.descriptions import MAX_TIME_STEP, MAX_WORD_LENGTH, MIN_TIME_STEP
+from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import propose_task_source
 from edgetrain.datasets.tables.label_survey import Learned
 from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.columns import Category
+from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.tasks.files.new_task import write_new
 from edgetrain.tasks.registry import choose_new_task_file
+
+
+def choose_follow_up(
+    spec: TaskSpec | None, label_column: str | None, event_column: str | None, time_step: float | None
+) -> FollowUp | None:
+    """Return the columns for Kaplan-Meier curves: the given ones, or else those of a survival task.
+
+    Raises:
+        UsageError: only one of the columns is known, or `time_step` is invalid or of no use.
+    """
+    if spec is not None and getattr(spec.input_spec, "event_column", None) is not None:
+        label_column = label_column or spec.labels[0]
+        event_column = event_column or spec.input_spec.event_column
+    if label_column is None and event_column is None and time_step is None:
+        return None
+    if label_column is None or event_column is None:
+        raise UsageError(
+            "survival curves need two columns: expected --label-column with the times, and --event-column with the "
+            "events"
+        )
+    is_number = isinstance(time_step, Real) and not isinstance(time_step, bool)
+    if time_step is not None and not (is_number and MIN_TIME_STEP <= time_step <= MAX_TIME_STEP):
+        raise UsageError(
+            f"--time-step is {time_step!r}: expected a positive number in the unit of the times, such as 365"
+        )
+    return FollowUp(label_column, event_column, time_step)
+
+
+def list_expected_words(spec: TaskSpec | None) -> dict[str, list[str]]:
+    """Return a task's categories and classes by the plain names of their columns, which sites count even if rare."""
+    if spec is None:
+        return {}
+    encoding = find_columns(spec)
+    columns = () if encoding is None else encoding.columns
+    words = {plain(column.name): column.values for column in columns if isinstance(column, Category)}
+    if spec.kind == "classification" and spec.input_spec.label_column is not None:
+        words[plain(spec.input_spec.label_column)] = spec.labels
+    return {name: [word for word in own if 0 < len(word) <= MAX_WORD_LENGTH] for name, own in words.items()}
 
 
 def choose_task_file(task: str) -> Path:
