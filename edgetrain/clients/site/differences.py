@@ -59,13 +59,13 @@ def count_changes(sketches: Array, others: Array) -> Int64:
 def can_single_out(divisions: Sequence[Int64], min_group: int) -> bool:
     """Return whether sums over all rows and over the groups of these divisions can be combined into one over a few.
 
-    Each division has every row's group, or -1 if no sum over that group leaves.
+    Each division has every row's group.
     """
     # Rows that are together in every division form a class, and no combination tells them apart.
     classes = np.zeros(len(divisions[0]), np.int64)
     for groups in divisions:
         _, first, classes, sizes = np.unique(
-            classes * (groups.max(initial=0) + 2) + groups + 1,
+            classes * (groups.max(initial=0) + 1) + groups,
             return_index=True,
             return_inverse=True,
             return_counts=True,

@@ -9,8 +9,10 @@ Nothing here depends on a question's edges, probes or times, so comparing the an
 """
 
 import math
-from dataclasses import dataclass
-from typing import Final
+import operator
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Self
 
 import numpy as np
 
@@ -20,9 +22,10 @@ from edgetrain.federated.small_groups import count_outer, find_fences
 
 #: A number is an outlier if it is outside the range of the inner numbers by more than this fraction of that range.
 REACH: Final = 0.5
-#: The largest share of the squared distances from the median that all outliers may have, and that one may have.
+#: The largest share of the squared distances from the median that all outliers may have. In a whole column, there are
+#: also limits for the furthest one, and for the furthest two.
 MAX_OUTLIERS_SHARE: Final = 0.9
-MAX_OUTLIER_SHARE: Final = 0.5
+MAX_FURTHEST_SHARES: Final = (1 / 2, 2 / 3)
 #: In a pooled sum, a number is known to the largest power of ten that is at most this share of the deviation.
 POOLED_STEP: Final = 0.25
 
@@ -94,16 +97,16 @@ def _round_outwards(numbers: Float64, most: Array) -> tuple[Float64, Float64]:
     return (steps - (nearest > numbers)) * factor / divisor, (steps + (nearest < numbers)) * factor / divisor
 
 
-def is_dominated(numbers: Float64, min_group: int, max_single: float = 1) -> bool:
-    """Return whether the deviation of some numbers would show their outliers, or one with more than `max_single`."""
+def is_dominated(numbers: Float64, min_group: int, max_furthest: Sequence[float] = ()) -> bool:
+    """Return whether the deviation of some numbers would show their outliers, or the furthest few of them."""
     ordered = np.sort(numbers)
     is_outlier = ordered != clip_outliers(ordered, min_group)
     if not is_outlier.any():
         return False
     distances = np.abs(ordered / 2 - ordered[len(ordered) // 2] / 2)
     squares = (distances / distances.max()) ** 2
-    shares = squares[is_outlier] / squares.sum()
-    return bool(shares.sum() > MAX_OUTLIERS_SHARE or shares.max() > max_single)
+    shares = np.sort(squares[is_outlier])[::-1].cumsum() / squares.sum()
+    return bool(shares[-1] > MAX_OUTLIERS_SHARE) or any(map(operator.gt, shares, max_furthest, strict=False))
 
 
 def choose_summed(numbers: Float64, min_group: int) -> Mask:
@@ -112,7 +115,7 @@ def choose_summed(numbers: Float64, min_group: int) -> Mask:
     The `min_group` numbers that are furthest from the median are then left out, so that they hide each other.
     """
     rows = np.flatnonzero(~np.isnan(numbers))
-    while len(rows) >= min_group and is_dominated(numbers[rows], min_group, MAX_OUTLIER_SHARE):
+    while len(rows) >= min_group and is_dominated(numbers[rows], min_group, MAX_FURTHEST_SHARES):
         own = numbers[rows]
         rows = rows[np.lexsort((own, np.abs(own / 2 - np.median(own / 2))))[:-min_group]]
     is_summed = np.zeros(len(numbers), np.bool_)
@@ -120,37 +123,45 @@ def choose_summed(numbers: Float64, min_group: int) -> Mask:
     return is_summed
 
 
-def divide_rows(groups: Int64, count: int, lots: UInt64, min_group: int) -> Int64:
-    """Return each row's group, or `count` for the rest.
+@dataclass(frozen=True)
+class Division:
+    """Each row's position among `count` groups, or `count` for the rest. `lots` are pseudo-random, one for each row."""
 
-    A small rest would be the difference between all rows and the groups. So the largest group fills it up.
+    groups: Int64
+    count: int
+    lots: UInt64
 
-    Args:
-        groups: each row's position among the frequent words of the column `by`, or `count` if it has none of them.
-        count: the number of those words.
-        lots: a pseudo-random number for each row, which chooses the rows that move.
-        min_group: the fewest rows of a group, and of the rest.
+    def hide_small(self, is_counted: Mask, min_group: int) -> Self:
+        """Return the division in which each group, and the rest, has none of the counted rows or at least `min_group`.
+
+        A small group joins the rest. A small rest would be the difference between all rows and the groups, so the
+        largest group fills it up with the rows that have the lowest lots.
+        """
+        is_small = np.bincount(self.groups[is_counted], minlength=self.count + 1) < min_group
+        groups = np.where(is_small[self.groups] & is_counted, self.count, self.groups)
+        sizes = np.bincount(groups[is_counted], minlength=self.count + 1)
+        if sizes[:-1].any() and 0 < sizes[-1] < min_group:
+            rows = np.flatnonzero(is_counted & (groups == sizes[:-1].argmax()))
+            lacking = min_group - sizes[-1]
+            if len(rows) - lacking >= min_group:
+                rows = rows[np.argsort(self.lots[rows], kind="stable")[:lacking]]
+            groups[rows] = self.count
+        return replace(self, groups=groups)
+
+    def select(self, cell: int) -> Mask:
+        """Return which rows are in a cell: 0 is for all rows, and the groups follow."""
+        is_member: Mask = (self.groups == cell - 1) | (cell == 0)
+        return is_member
+
+
+def choose_shown(sizes: Int64, is_wanted: Mask) -> Mask:
+    """Return which groups may show a sum over `sizes` numbers.
+
+    The sum over all rows is known, so a group that is not wanted needs a second that is held back. That is the rest,
+    which comes last and for which nobody asks, or else the smallest.
     """
-    sizes = np.bincount(groups, minlength=count + 1)
-    if not count or not 0 < sizes[-1] < min_group:
-        return groups
-    rows = np.flatnonzero(groups == sizes[:-1].argmax())
-    lacking = min_group - sizes[-1]
-    if len(rows) - lacking >= min_group:
-        rows = rows[np.argsort(lots[rows], kind="stable")[:lacking]]
-    groups = groups.copy()
-    groups[rows] = count
-    return groups
-
-
-def choose_shown(sizes: Int64, is_wanted: Mask, min_group: int) -> Mask:
-    """Return which groups may show a sum over `sizes` numbers: those that are wanted and large enough.
-
-    The sum over all rows is known, so at least two groups are held back, or none. The last, which is the rest, goes
-    first, because nobody asks for it.
-    """
-    is_shown = (is_wanted & (sizes >= min_group)) | (sizes == 0)
-    while (is_shown & (sizes > 0)).any() and ((~is_shown).sum() == 1 or 0 < sizes[~is_shown].sum() < min_group):
+    is_shown = is_wanted | (sizes == 0)
+    if (~is_shown).sum() == 1:
         costs = np.where(is_shown & (sizes > 0), np.append(sizes[:-1], 0), math.inf)
         is_shown[costs.argmin()] = False
     return is_shown

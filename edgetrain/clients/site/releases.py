@@ -24,7 +24,7 @@ from edgetrain.clients.site.differences import (
     make_sketch,
     mix,
 )
-from edgetrain.clients.site.groups import choose_shown, choose_summed, divide_rows, is_dominated
+from edgetrain.clients.site.groups import Division, choose_shown, choose_summed, is_dominated
 from edgetrain.common.array_types import Array, Int64, UInt64
 from edgetrain.common.equal_rows import Mask
 from edgetrain.common.text.names import plain
@@ -78,27 +78,29 @@ class Release:
 
 
 @dataclass(frozen=True)
-class Plan:
-    """What may leave of a site's tables.
+class NumbersPlan:
+    """What may leave of a column's numbers.
 
     Attributes:
-        release: The note of it.
-        groups: Each row's group, of which the last is the rest. Without a column `by`, all rows are in the rest.
-        is_summed: For each column with numbers, the rows that go into its sums.
-        is_placed: For each such column, the cells that may show the ranks of their numbers.
-        has_sums: Those of these cells that may show their sums too.
+        is_summed: The rows that go into its sums.
+        division: The groups, without those that have too few of these rows.
+        is_placed: The cells that may show the ranks of their numbers.
+        has_sums: Those of them that may show their sums too.
     """
 
-    release: Release
-    groups: Int64
-    is_summed: dict[str, Mask]
-    is_placed: dict[str, Mask]
-    has_sums: dict[str, Mask]
+    is_summed: Mask
+    division: Division
+    is_placed: Mask
+    has_sums: Mask
 
-    def select(self, cell: int) -> Mask:
-        """Return which rows are in a cell."""
-        is_member: Mask = (self.groups == cell - 1) | (cell == 0)
-        return is_member
+
+@dataclass(frozen=True)
+class Plan:
+    """What may leave of a site's tables, with its `release`. Without a column `by`, all rows are in the rest."""
+
+    release: Release
+    division: Division
+    numbers: dict[str, NumbersPlan]
 
 
 def can_pool(sites: Sequence[str], earlier: Sequence[ReleaseTerms]) -> bool:
@@ -127,9 +129,9 @@ def plan_release(tables: SiteTables, by: str | None, earlier: Sequence[Release],
     row_hashes = np.zeros(tables.rows, np.uint64)
     for own in hashes:
         row_hashes = mix(row_hashes + own)
-    words, groups = _divide(tables, by, row_hashes, min_group)
+    words, division = _divide(tables, by, row_hashes, min_group)
     layout = ReleaseLayout(min_group=min_group, columns=tuple(tables.columns), by=by, groups=words)
-    rows = np.stack([_sketch_cells(own, groups, len(words)) for own in hashes], axis=1)
+    rows = np.stack([_sketch_cells(own, division.groups, len(words)) for own in hashes], axis=1)
     release = Release(layout, rows, np.zeros_like(rows))
     # A repeated description is judged as it was the first time, and so gives the same answer.
     earlier = earlier[: next((at for at, one in enumerate(earlier) if release.repeats(one)), None)]
@@ -138,58 +140,55 @@ def plan_release(tables: SiteTables, by: str | None, earlier: Sequence[Release],
         _check_changes(release, one, has_same_rows=has_same_rows)
     names = {one.layout.by for one, same in zip(earlier, is_same, strict=True) if same and words} - {None, by}
     others = [_divide(tables, name, row_hashes, min_group)[1] for name in names]
-    if others and can_single_out([*others, groups], min_group):
+    if others and can_single_out([one.groups for one in (*others, division)], min_group):
         raise WorkRefused(
             f"the groups by {by} can be combined with the earlier ones by {', '.join(sorted(map(str, names)))} into "
             f"one of fewer than {min_group:,} rows. {AFRESH}",
             code="difference",
         )
-    plan = Plan(release, groups, {}, {}, {})
+    plan = Plan(release, division, {})
     # The verdict on the divisions for each set of summed rows. Most columns have the same one.
     verdicts = dict[bytes, bool]()
     for place, (name, column) in enumerate(tables.columns.items()):
         if column.numbers is None:
             continue
-        is_summed = plan.is_summed[name] = choose_summed(column.numbers, min_group)
-        own = groups[is_summed]
-        sketches = _sketch_cells(hashes[place][is_summed], own, len(words))
-        sizes = sketches.sum(1)
-        is_new = _is_new(release, name, sketches, earlier, is_same) & (sizes[0] > 0)
-        if others and (key := is_summed.tobytes()) not in verdicts:
-            divisions = [_drop_small(division[is_summed], min_group) for division in (*others, groups)]
-            verdicts[key] = bool(len(own)) and can_single_out(divisions, min_group)
-        is_wanted = is_new[1:] & is_new[0] & (not others or not verdicts[key])
-        is_placed = np.append(is_new[0], choose_shown(sizes[1:], is_wanted, min_group))
+        is_summed = choose_summed(column.numbers, min_group)
+        own = division.hide_small(is_summed, min_group)
+        groups = own.groups[is_summed]
+        sketches = _sketch_cells(hashes[place][is_summed], groups, len(words))
+        sizes = sketches[1:].sum(1)
+        is_new = _is_new(release, name, sketches, earlier, is_same) & is_summed.any()
+        key = is_summed.tobytes()
+        if others and is_summed.any() and key not in verdicts:
+            divisions = [one.hide_small(is_summed, min_group).groups[is_summed] for one in others]
+            verdicts[key] = can_single_out([*divisions, groups], min_group)
+        is_placed = choose_shown(sizes, is_new[1:] & is_new[0] & (not verdicts.get(key)))
         numbers = column.numbers[is_summed]
-        is_even = [size == 0 or not is_dominated(numbers[own == at], min_group) for at, size in enumerate(sizes[1:])]
-        plan.is_placed[name] = is_placed
-        plan.has_sums[name] = np.append(is_new[0], choose_shown(sizes[1:], is_placed[1:] & is_even, min_group))
-        release.numbers[:, place] = sketches * is_placed[:, None]
+        is_even = [not size or not is_dominated(numbers[groups == at], min_group) for at, size in enumerate(sizes)]
+        cells = [np.append(is_new[0], shown) for shown in (is_placed, choose_shown(sizes, is_placed & is_even))]
+        plan.numbers[name] = NumbersPlan(is_summed, own, *cells)
+        release.numbers[:, place] = sketches * cells[0][:, None]
     return plan
 
 
-def _divide(tables: SiteTables, by: str | None, row_hashes: UInt64, min_group: int) -> tuple[tuple[str, ...], Int64]:
-    """Return the plain words of the groups by a column, and each row's group."""
+def _divide(tables: SiteTables, by: str | None, row_hashes: UInt64, min_group: int) -> tuple[tuple[str, ...], Division]:
+    """Return the plain words of the groups by a column, and the division into them."""
     column = tables.columns.get(by or "")
+    # The name is in the lots, because the rests of two columns would otherwise be nearly the same rows.
+    lots = mix(row_hashes ^ hash_text(by or ""))
     if column is None or column.places is None or not 0 < len(column.column.words) <= MAX_GROUPS:
-        return (), np.zeros(tables.rows, np.int64)
+        return (), Division(np.zeros(tables.rows, np.int64), 0, lots)
     words = tuple(map(plain, column.column.words))
     # The last item is for the place -1 of a gap.
     groups = np.array([*(words.index(word) if word in words else len(words) for word in column.words), len(words)])
-    # The name is in the lots, because the rests of two columns would otherwise be nearly the same rows.
-    return words, divide_rows(groups[column.places], len(words), mix(row_hashes ^ hash_text(by or "")), min_group)
+    division = Division(groups[column.places], len(words), lots)
+    return words, division.hide_small(np.ones(tables.rows, np.bool_), min_group)
 
 
 def _sketch_cells(hashes: UInt64, groups: Int64, count: int) -> Array:
     """Return a column's sketches: of all rows, of each of `count` groups, and of the rest."""
     sketches = make_sketch(hashes, groups, count + 1)
     return np.concatenate([sketches.sum(0, keepdims=True), sketches], dtype=np.int32).reshape(-1, BUCKETS)
-
-
-def _drop_small(groups: Int64, min_group: int) -> Int64:
-    """Return a division with -1 for the groups that are too small for a sum, and for those that hide them."""
-    sizes = np.bincount(groups, minlength=1)
-    return np.where(choose_shown(sizes, sizes > 0, min_group)[groups], groups, -1)
 
 
 def _pair_cells(release: Release, other: Release, *, has_same_rows: bool) -> Mask:

@@ -66,7 +66,7 @@ def _find_cells(plan: Plan, group: Sequence[str] | None) -> list[int]:
 def _count_table(plan: Plan, categories: Int64, count: int) -> Int64:
     """Return the rows [groups and rest, categories] from each row's category."""
     groups = len(plan.release.layout.groups) + 1
-    return np.bincount(plan.groups * count + categories, minlength=groups * count).reshape(groups, count)
+    return np.bincount(plan.division.groups * count + categories, minlength=groups * count).reshape(groups, count)
 
 
 class _ColumnCounter:
@@ -77,9 +77,8 @@ class _ColumnCounter:
     """
 
     def __init__(self, name: str, column: Described, plan: Plan, is_pooled: bool) -> None:
-        self._name = name
         self._column = column
-        self._plan = plan
+        self._plan = plan.numbers.get(name)
         self._is_pooled = is_pooled
         self._min_group = plan.release.layout.min_group
         words = column.words if is_pooled else tuple(map(plain, column.column.words))
@@ -121,13 +120,14 @@ class _ColumnCounter:
         return np.concatenate([np.asarray(part, np.int64) for part in parts])
 
     def _bound_categories(self, cell: int) -> tuple[Int64, Int64]:
-        if self._is_pooled or self._column.numbers is None or self._sums_codes:
+        if self._is_pooled or self._plan is None or self._sums_codes:
             return self._low[cell], self._high[cell]
-        # A mean needs the number of its values, so that is exact wherever numbers are described.
+        # A mean needs the number of its values. So that is exact, unless some of them are held back.
         exact = self._exact[cell]
-        if self._plan.is_placed[self._name][cell]:
+        placed = len(self._list_placed(cell))
+        if placed == exact[0] and self._plan.is_placed[cell]:
             return exact, exact
-        return np.zeros_like(exact), np.full_like(exact, exact.sum())
+        return np.array([placed, 0]), np.array([exact.sum(), exact.sum() - placed])
 
     def _repeat_codes(self, cell: int) -> Float64:
         """Return each frequent code as often as its lower bound says."""
@@ -136,20 +136,21 @@ class _ColumnCounter:
     def _list_summed(self, cell: int) -> Float64:
         if self._sums_codes:
             return self._repeat_codes(cell)
-        if self._column.numbers is None or not self._plan.has_sums[self._name][cell]:
+        if self._plan is None or self._column.numbers is None or not self._plan.has_sums[cell]:
             return np.empty(0)
         # Sorting makes the last digits of the sums the same for any order of the rows.
-        return np.sort(self._column.numbers[self._plan.is_summed[self._name] & self._plan.select(cell)])
+        return np.sort(self._column.numbers[self._plan.is_summed & self._plan.division.select(cell)])
+
+    def _list_placed(self, cell: int) -> Float64:
+        if self._plan is None or self._column.numbers is None or not self._plan.is_placed[cell]:
+            return np.empty(0)
+        numbers = self._column.numbers[self._column.is_filled & self._plan.division.select(cell)]
+        return numbers if len(numbers) >= self._min_group else numbers[:0]
 
     def _make_blocks(self, cell: int) -> Blocks:
         if self._sums_codes:
             return Blocks(*[self._repeat_codes(cell)] * 3)
-        numbers = np.empty(0)
-        if self._column.numbers is not None and self._plan.is_placed[self._name][cell]:
-            numbers = self._column.numbers[self._column.is_filled & self._plan.select(cell)]
-        if len(numbers) < self._min_group:
-            numbers = numbers[:0]
-        return make_blocks(numbers, self._min_group, is_pooled=self._is_pooled)
+        return make_blocks(self._list_placed(cell), self._min_group, is_pooled=self._is_pooled)
 
 
 def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, has_exact_times: bool) -> Int64:
@@ -175,10 +176,11 @@ def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, ha
     is_exact = has_exact_times and asked.step * MAX_STEPS >= np.median(usual)
     low, high = hide_counts(_count_table(plan, (states == 1).astype(np.int64), 2), min_group)
     ends = np.array([*asked.ends, np.inf])
-    for cell in np.flatnonzero(plan.is_placed[plain(asked.time)][:-1]):
-        censored, events = (time.numbers[plan.select(cell) & (states == state)] for state in (0, 1))
+    times_plan = plan.numbers[plain(asked.time)]
+    for cell in np.flatnonzero(times_plan.is_placed[:-1]):
+        censored, events = (time.numbers[times_plan.division.select(cell) & (states == state)] for state in (0, 1))
         if not is_exact:
-            if (low[cell] != high[cell]).any() or 0 < len(censored) < min_group:
+            if (low[cell] != high[cell]).any() or any(0 < len(own) < min_group for own in (censored, events)):
                 continue
             censored, events = (make_blocks(times, min_group).means for times in (censored, events))
         is_at_end = ends[np.searchsorted(ends, censored)] == censored

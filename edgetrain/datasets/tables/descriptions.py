@@ -363,7 +363,7 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
         # This imitates an import's survey of the column. `infer_classes` takes it to have words if it has fewer numbers
         # than values.
         values = label.bound("values").low
-        words = label.bound_words()
+        words = _count_words(label)
         survey = ColumnSurvey(label.name, values=values, numbers=_spread(label), word=f"{label.name} has words")
         survey.numbers.count = values if label.kind == "codes" else 0
         survey.texts = {plain(word): word for word in words}

@@ -8,6 +8,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
+from edgetrain.common.text.names import plain
 from edgetrain.contracts import Description
 from edgetrain.contracts.sites.descriptions import Bounds, ColumnDescription, Quartile, SurvivalDescription
 
@@ -15,7 +16,11 @@ HIDDEN: Final = "hidden"
 #: The significant digits of a standard deviation.
 DIGITS: Final = 3
 #: A mean that covers a smaller share of the values would mislead, and is shown as hidden.
+#: Hidden codes tend to be the extreme ones.
 MIN_COVERED: Final = 0.75
+MIN_COVERED_CODES: Final = 0.97
+#: This many codes are a yes and a no, whose percentages say everything.
+MAX_CATEGORY_CODES: Final = 2
 #: A smaller p-value is shown as this bound.
 MIN_P_VALUE: Final = 0.0001
 
@@ -31,7 +36,8 @@ def format_moments(column: ColumnDescription) -> tuple[str, str]:
     """Return the mean and the sample's deviation, or empty texts for a column that has none."""
     mean = column.mean
     deviation = column.sample_deviation or column.deviation
-    if column.partial is not None and column.numbers >= MIN_COVERED * column.bound("values").low:
+    least = MIN_COVERED_CODES if column.kind == "codes" else MIN_COVERED
+    if column.partial is not None and column.numbers >= least * column.bound("values").low:
         mean = column.partial.mean
         deviation = column.partial.deviation
     if mean is None:
@@ -89,8 +95,7 @@ def _list_figures(column: ColumnDescription) -> dict[tuple[str, str], str]:
     figures = {(word, ""): format_count(counts[word], column.values) for word in words}
     if figures:
         figures["", "others"] = format_count(column.bound("others"), column.values)
-    # Two codes are a yes and a no, whose percentages say everything.
-    if column.kind in ("numbers", "dates") or (column.kind == "codes" and len(column.bound_words()) > 2):
+    if column.kind in ("numbers", "dates") or (column.kind == "codes" and len(words) > MAX_CATEGORY_CODES):
         mean, deviation = format_moments(column)
         figures["", "mean (deviation)"] = mean if mean in ("", HIDDEN) else f"{mean} ({deviation})"
         if column.kind != "dates":

@@ -1,6 +1,7 @@
 """Describe folders of tables as sites would, without their records and masks."""
 
 import numpy as np
+import pytest
 
 from edgetrain.clients.site.describing import columns_of, read_tables
 from edgetrain.clients.site.releases import plan_release
@@ -44,3 +45,25 @@ def sites(folder, *frames):
 
 def by_name(description):
     return {column.name: column for column in description.columns}
+
+
+def assert_true_figures(column, values):
+    """Compare a column with pandas: whatever is stated is exact, and whatever is hidden lies within its bounds."""
+    counts = {word if isinstance(word, str) else f"{word:g}": count for word, count in values.value_counts().items()}
+    named = column.bound_words()
+    true = [(column.bound("values"), values.count()), (column.bound("gaps"), values.isna().sum())]
+    true += [(bounds, counts.get(word, 0)) for word, bounds in named.items()]
+    if named:
+        true.append((column.bound("others"), sum(count for word, count in counts.items() if word not in named)))
+    assert all(low <= count <= high for (low, high), count in true), (column.name, true)
+    if values.dtype.kind not in "fi":
+        return
+    if column.mean is not None:
+        # A mean has fewer digits if the number of its values is hidden.
+        near = values.std() * (1e-9 if column.values is not None else 1e-3)
+        wanted = values.mean(), values.std(ddof=0), values.std()
+        assert (column.mean, column.deviation, column.sample_deviation) == pytest.approx(wanted, abs=near), column.name
+    for quartile, wanted in zip(column.quartiles or (), values.quantile([0.25, 0.5, 0.75]), strict=False):
+        assert quartile.value in (None, pytest.approx(wanted)), column.name
+        assert quartile.low is None or quartile.low <= wanted + 1e-9, column.name
+        assert quartile.high is None or quartile.high >= wanted - 1e-9, column.name

@@ -10,10 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
+from edgetrain import limits
 from edgetrain.cli.display.description_table import show_description
 from edgetrain.clients.shared.data import read_examples
-from edgetrain.clients.site.describing import columns_of, tally_of
-from edgetrain.clients.site.groups import groups_of_numbers, groups_of_words
+from edgetrain.clients.site.describing import columns_of
+from edgetrain.clients.site.groups import choose_summed, make_blocks
 from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
 from edgetrain.contracts.sites.descriptions import ColumnQuestion, SiteColumn
 from edgetrain.datasets.proposals import task_source
@@ -29,26 +30,7 @@ from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import write_files
 from tests.helpers.fakes.site_data import real, spec_of
 from tests.helpers.fakes.tables import tables_in
-
-USUAL = SiteData()
-
-
-def described(folders, min_group=1, options=USUAL):
-    """Describe the sites, with every message as JSON."""
-
-    def tally(question):
-        sent = TallyQuestion.model_validate_json(question.model_dump_json())
-        return np.sum([tally_of(folder, options, sent, min_group) for folder in folders if said[folder].can_tally], 0)
-
-    texts = {folder: columns_of(folder, options, min_group).model_dump_json() for folder in folders}
-    said = {folder: SiteColumns.model_validate_json(text) for folder, text in texts.items()}
-    return describe(lambda: [said[folder] for folder in folders], tally)
-
-
-def sites(folder, *frames):
-    return [
-        write_files(folder / f"site-{at}", {"rows.csv": frame.to_csv(index=False)}) for at, frame in enumerate(frames)
-    ]
+from tests.helpers.sites.descriptions import USUAL, assert_true_figures, by_name, described, sites, tally_of
 
 
 def patients(rows=300, seed=0):
@@ -70,30 +52,16 @@ def patients(rows=300, seed=0):
     )
 
 
-def by_name(description):
-    return {column.name: column for column in description.columns}
-
-
 def assert_as_pandas(description, frame, slack):
-    """Compare with the pooled rows. Up to `slack` rows may count as something else."""
+    """Compare with the pooled rows. A histogram may have up to `slack` rows in another bin."""
     assert description.rows == len(frame)
     for column in description.columns:
         own = frame[column.name]
-        assert abs(own.isna().sum() - column.gaps) <= slack
-        assert column.values + column.gaps == len(frame)
-        if column.mean is not None and own.dtype.kind in "fi":
-            ordered = np.sort(own.dropna())
-            near = own.std() * (0.05 if slack else 1e-9)
-            shortened = ordered.clip(ordered[slack], ordered[-1 - slack])  # without the tails that sites may hide
-            for found, of in ((column.mean, np.mean), (column.deviation, np.std)):
-                low, high = sorted([of(ordered), of(shortened)])
-                assert low - near <= found <= high + near, column.name
+        assert_true_figures(column, own)
+        assert slack or (column.hidden, column.partial) == (None, None)
         if column.bins and own.dtype.kind in "fi":
             wanted = np.histogram(own.dropna(), [-np.inf, *column.edges, np.inf])[0]
             assert np.abs(np.cumsum(column.bins) - wanted.cumsum()).max() <= slack, column.name
-        counts = {word if isinstance(word, str) else f"{word:g}": count for word, count in own.value_counts().items()}
-        assert all(abs(count - counts[word]) <= slack for word, count in column.words.items())
-        assert slack or not column.words or column.words == counts
 
 
 def task_of(folder, source):
@@ -176,21 +144,20 @@ def test_columns_that_differ_between_sites(tmp_path):
 
 
 def test_nothing_shows_a_few_rows(tmp_path):
-    """Two sites that differ only in three rows, with rare values and gaps, give the same answers to any question."""
-    usual = pd.DataFrame(
-        {"dose": [5.0] + [0] * 59 + [5] * 40, "ward": ["East"] * 60 + ["West"] * 40, "secret": range(0, 700, 7)}
+    """Two sites that differ only in their few rare values, and in how many these are, give the same answers."""
+    one = pd.DataFrame(
+        {"dose": [0.0] * 60 + [5] * 40, "ward": ["East"] * 60 + ["West"] * 40, "secret": range(0, 700, 7)}
     )
-    rare = usual.copy()
-    rare.loc[:2, "dose"] = [87_000, np.nan, -3]
-    rare.loc[:2, "ward"] = ["Psychiatry", None, "EAST"]
-    folders = sites(tmp_path, usual, rare)
+    other = one.copy()
+    one.loc[:2, "dose"] = [87_000, np.nan, -3]
+    one.loc[:2, "ward"] = ["Psychiatry", None, "EAST"]
+    other.loc[:6, "dose"] = [np.nan, np.nan, 1, 1, 2, 2, 9]
+    other.loc[:6, "ward"] = [None, None, None, None, "Prison", "Prison", "Oncology"]
+    folders = sites(tmp_path, one, other)
     options = SiteData(ignore_column="secret")
-    asked = {
-        "sums": True,
-        "words": ("Psychiatry", "East", "West", "87000", "0"),
-        "edges": (-3, -2.9, 0, 6, 87_000, 87_001),
-    }
-    question = TallyQuestion(columns=[ColumnQuestion(name=name, **asked) for name in usual])
+    edges = (-3, -2.9, 0, 1, 6, 87_000, 87_001)
+    asked = {"sums": True, "words": ("Psychiatry", "East", "West", "87000", "0"), "edges": edges, "probes": edges}
+    question = TallyQuestion(columns=[ColumnQuestion(name=name, **asked) for name in one])
     assert columns_of(folders[0], options, 10) == columns_of(folders[1], options, 10)
     np.testing.assert_array_equal(*(tally_of(folder, options, question, 10) for folder in folders))
     assert not tally_of(folders[0], options, question, 10)[-sum(question.columns[-1].sizes) :].any()
@@ -205,20 +172,21 @@ def test_moving_an_edge_finds_no_single_row(tmp_path):
     assert (bins.sum(), bins[bins > 0].min(), bins[0], bins[-1]) == (95, 10, 0, 0)
 
 
-@given(st.lists(st.integers(0, 12), max_size=60), st.integers(0, 9), st.integers(1, 8))
-def test_every_group_and_every_remainder_is_large_enough(values, gaps, least):
-    numbers = groups_of_numbers(np.array(values, np.float64), gaps, least)
-    words = groups_of_words(Counter(map(str, values)), gaps, least)
-    assert numbers.sizes.sum() == len(numbers.numbers) == numbers.values
-    assert all(values.count(int(word)) >= least for word in words.words)
-    for groups, sizes in ((numbers, numbers.sizes), (words, words.words.values())):
-        assert groups.values + groups.gaps == len(values) + gaps
-        if len(values) + gaps >= least:  # a smaller site sends only zeros
-            assert not any(0 < size < least for size in (*sizes, groups.gaps, groups.values - sum(sizes)))
+@given(st.lists(st.integers(-1200, 1200), min_size=8, max_size=60), st.integers(0, 3), st.integers(1, 8), st.booleans())
+def test_blocks_bound_every_number_and_are_large_enough(values, decimals, least, is_pooled):
+    numbers = np.sort(values) / 10**decimals
+    blocks = make_blocks(numbers, least, is_pooled=is_pooled)
+    assert ((blocks.lows <= numbers) & (numbers <= blocks.highs)).all()
+    shown = [blocks.means] if is_pooled else [blocks.means, blocks.lows, blocks.highs]
+    assert all(np.unique(own, return_counts=True)[1].min() >= least for own in shown)
+    for bound, end in ((blocks.lows[0], min(values)), (blocks.highs[-1], max(values))):
+        assert np.isinf(bound) == (values.count(end) < least)
+    left_out = (~choose_summed(numbers, least)).sum()
+    assert left_out == 0 or left_out >= least
 
 
 def every_answer(folder, name, edges, options=USUAL):
-    question = TallyQuestion(columns=[ColumnQuestion(name=name, sums=True, edges=edges)])
+    question = TallyQuestion(columns=[ColumnQuestion(name=name, sums=True, edges=edges, probes=edges)])
     return columns_of(folder, options, 10), tally_of(folder, options, question, 10).tolist()
 
 
@@ -241,7 +209,9 @@ def test_no_answer_depends_on_how_far_an_outlier_is(tmp_path, rows, count):
     first, *others = (every_answer(folder, "income", edges) for folder in folders)
     assert others == [first] * 3
     assert first[1][-3:] == [0, 0, 0]
-    assert described(folders[:1], 10).columns[0].mean == pytest.approx(usual.mean(), abs=5)
+    (column,) = described(folders[:1], 10).columns
+    assert column.mean is None
+    assert column.partial is None if rows < 20 else column.partial.mean == pytest.approx(usual.mean(), abs=5)
 
 
 @pytest.mark.parametrize(("days", "parts"), [(100, ("weekday",)), (5, ())])
@@ -252,21 +222,11 @@ def test_the_parts_of_dates_do_not_show_one_row(tmp_path, days, parts):
     assert [column.parts for column in said] == [parts]
 
 
-def test_the_sizes_of_groups_do_not_count_the_gaps_and_outliers():
+def test_the_sizes_of_blocks_do_not_count_the_outliers():
     numbers = np.random.default_rng(0).normal(size=100)
-    for gaps in range(5):
-        for outliers in range(5):
-            groups = groups_of_numbers(np.append(numbers[gaps + outliers :], np.arange(outliers) + 50.0), gaps, 10)
-            assert groups.sizes.tolist() == [10] * 10
-
-
-def test_a_row_that_is_added_cannot_be_computed_from_two_sums():
-    rng = np.random.default_rng(0)
-    numbers = rng.normal(130, 18, 260).round(1)
-    sums = np.array([groups_of_numbers(numbers[:count], 0, 10).numbers.sum() for count in range(200, 261)])
-    errors = np.abs(np.diff(sums) - numbers[200:])
-    assert (errors < 0.05).sum() <= 2
-    assert np.median(errors) > 18 / 5
+    for outliers in range(5):
+        blocks = make_blocks(np.append(numbers[outliers:], np.arange(outliers) + 50.0), 10)
+        assert np.unique(blocks.means, return_counts=True)[1].tolist() == [10] * 10
 
 
 def test_a_small_site_says_only_its_columns_names(tmp_path):
@@ -342,8 +302,11 @@ def test_a_column_that_may_identify_people_is_described_only_if_it_is_listed(tmp
     assert (said, [*withheld]) == (SiteColumn(name=name, kind="other"), [name])
     assert why in withheld[name]
     asked = ColumnQuestion(name=name, sums=True, words=[*map(str, values)], edges=(24, 1955, 4_100_250))
-    rows, filled, *rest = tally_of(folder, USUAL, TallyQuestion(columns=[asked]), 10)
-    assert (filled, any(rest)) == (rows, False)
+    for is_pooled in (False, True):
+        rows, *tally = tally_of(folder, USUAL, TallyQuestion(columns=[asked], is_pooled=is_pooled), 10)
+        counts, sums, words, _, bins = np.split(tally, np.cumsum(asked.sizes)[:-1])
+        assert (counts.tolist(), sums.any(), bins.any()) == ([rows, rows, rows, 0, rows, 0], False, False)
+        assert words.tolist() == [0] * len(values) + [rows] * len(values), "each word may have none of the rows, or all"
     listed = by_name(described([folder], 10, SiteData(describe_anyway=name.upper())))[name]
     assert listed.kind != "other"
     assert listed.mean is not None or listed.words == dict.fromkeys(values, 12)
@@ -405,7 +368,7 @@ def test_with_a_person_column_groups_count_people(tmp_path):
     description = described([often], 10, options)
     assert description == described([once], 10, options)
     assert (description.rows, [*by_name(description)]) == (60, ["ward", "age"])
-    assert [*by_name(description)["ward"].words] == ["West", "East"]
+    assert sorted(by_name(description)["ward"].bound_words()) == ["East", "West"]
     assert by_name(described([often], 10))["ward"].words["Psychiatry"] == 63
 
 
@@ -436,22 +399,28 @@ def test_tables_that_cannot_be_described(tmp_path, change, message):
 def test_messages_are_bounded():
     words = tuple(f"word {at}" for at in range(100))
     with pytest.raises(ValidationError, match="at most 16,384"):
-        TallyQuestion(columns=[ColumnQuestion(name="a", words=words)] * 160)
+        TallyQuestion(columns=[ColumnQuestion(name="a", words=words)] * 160, is_pooled=False)
     with pytest.raises(ValidationError, match="rising edges"):
         ColumnQuestion(name="a", edges=(1, 1))
     with pytest.raises(ValidationError, match="at most 65,536 bytes"):
         SiteColumns(columns=[SiteColumn(name="a", kind="words", words=words)] * 70, min_group=1)
 
 
-def test_the_words_of_many_sites_are_cut_to_fit():
+def test_the_words_of_many_sites_take_several_tallies():
     def site(number):
         words = tuple(f"{number}{at}" for at in range(10))
         return SiteColumns(
             columns=[SiteColumn(name=f"c{at}", kind="words", words=words) for at in range(200)], min_group=1
         )
 
-    description = describe(lambda: [*map(site, range(10))], lambda question: np.ones(question.size, np.int64))
-    assert Counter(column.kind for column in description.columns) == {"words": 133, "other": 67}
+    def tally(question):
+        sizes.append(question.size)
+        return np.array([100, *([100, 100, 100, 0, 0, 0] + [1] * 200) * len(question.columns)])
+
+    sizes = []
+    description = describe(lambda: [*map(site, range(10))], tally)
+    assert Counter(len(column.words) for column in description.columns) == {100: 200}
+    assert (len(sizes), max(sizes) <= limits.TALLY_NUMBERS) == (3, True)
 
 
 @pytest.mark.parametrize(
@@ -459,7 +428,7 @@ def test_the_words_of_many_sites_are_cut_to_fit():
     [
         (lambda tally, _: tally[1:], "expected .* numbers"),
         (lambda tally, _: -tally, "impossible counts"),
-        (lambda tally, question: tally * (1 + bool(question.columns[0].edges)), "first had 300 rows, and then 600"),
+        (lambda tally, question: tally * (1 + bool(question.columns[0].probes)), "first had 300 rows, and then 600"),
     ],
 )
 def test_answers_that_cannot_be_true_are_refused(tmp_path, change, message):
@@ -558,7 +527,7 @@ def test_names_from_sites_stay_text(tmp_path, capsys):
     assert lines[-1] == '[red]"""\\N{x}\ufffd[2J import os words 300 0 [b]yes: 150, no: 150'
     assert lines[4].startswith("age numbers 2")
     assert re.search(r" 20 [▁-█]{7} 90$", lines[4]), lines[4]
-    assert "fewer than 10 rows" in printed.err
+    assert "in blocks of 10 rows" in printed.err
     assert task_of(tmp_path, propose_task_source(description, name, None)[0]).label_column == name
 
 

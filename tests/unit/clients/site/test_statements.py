@@ -9,7 +9,6 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.clients.shared import layout
-from edgetrain.clients.site import describing
 from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SiteInvalid, WorkRefused
@@ -25,6 +24,7 @@ from tests.helpers.fakes.programs import SPEC
 from tests.helpers.project import ROOT
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.budgets import DP_SGD, again, spent
+from tests.helpers.sites.descriptions import tally_of
 from tests.helpers.sites.operator import Operator, examples_of
 from tests.helpers.sites.peers import pin_all
 
@@ -107,7 +107,7 @@ def test_the_sum_has_a_sites_own_counts_for_a_class_that_only_it_has(operator: O
         (folder / "rows.csv").write_text(
             "age,ill\n" + "".join(f"{40 + at % 3},{word}\n" for at, word in enumerate(words))
         )
-        own.append(describing.tally_of(folder, operator.sites[name].policy.tasks["toy"].read, question, 10))
+        own.append(tally_of(folder, operator.sites[name].policy.tasks["toy"].read, question, 10))
     assert sum(own)[-2:].tolist() == [50, 12]
 
 
@@ -115,7 +115,7 @@ def test_a_site_with_too_few_rows_sends_no_counts(operator: Operator, tmp_path):
     (folder := tmp_path / "table").mkdir()
     (folder / "rows.csv").write_text("age,ill\n40,yes\n41,no\n")
     with pytest.raises(WorkRefused, match="2 rows, and min_group is 10"):
-        describing.tally_of(folder, operator.sites["north"].policy.tasks["toy"].read, TallyQuestion(columns=()), 10)
+        tally_of(folder, operator.sites["north"].policy.tasks["toy"].read, TallyQuestion(columns=()), 10)
 
 
 def test_a_description_leaves_out_a_site_with_too_few_rows(operator: Operator):
