@@ -31,7 +31,7 @@ def choose_follow_up(
     Raises:
         UsageError: only one of the columns is known, or `time_step` is invalid or of no use.
     """
-    if spec is not None and getattr(spec.input_spec, "event_column", None) is not None:
+    if spec is not None and spec.input_spec.event_column is not None:
         label_column = label_column or spec.labels[0]
         event_column = event_column or spec.input_spec.event_column
     if label_column is None and event_column is None and time_step is None:

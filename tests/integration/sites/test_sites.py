@@ -20,13 +20,13 @@ import edgetrain
 from benchmarks.speed.sites import as_simulated
 from edgetrain.cli.app import app
 from edgetrain.clients.shared import layout
-from edgetrain.clients.site.groups import groups_of_numbers
 from edgetrain.datasets.public.hospitals import LABEL, tables
 from edgetrain.errors import DataFileInvalid, PrivacyBudgetSpent, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
 from edgetrain.sdk.cloud.accounts import connect_account, start_account
 from edgetrain.sdk.cloud.connection import Connection
 from localcloud.place import FIRST, Place
+from tests.helpers.sites.descriptions import assert_true_figures
 from tests.helpers.sites.serving import while_serving
 
 HOSPITALS = ("cleveland", "hungarian", "switzerland", "va")
@@ -133,14 +133,19 @@ def test_the_description_is_that_of_all_tables_together(world: World):
     tables = [*map(pd.read_csv, (world.folder / "tables").iterdir())]
     rows = pd.concat(tables)
     columns = {column.name: column for column in description.columns}
-    hidden = {
-        name: np.concatenate([groups_of_numbers(table[name].to_numpy(), 0, 10).numbers for table in tables])
-        for name in rows.columns.drop(LABEL)
-    }
     assert (description.rows, columns.pop(LABEL).words) == (569, {"benign": 357, "malignant": 212})
+    assert description.is_pooled
     for name, column in columns.items():
-        assert (column.mean, column.deviation) == pytest.approx((hidden[name].mean(), hidden[name].std()), rel=1e-9)
-        assert column.mean == pytest.approx(rows[name].mean(), abs=rows[name].std() / 8)
+        assert_true_figures(column, rows[name])
+        assert column.get_moments()[0] == pytest.approx(rows[name].mean(), abs=rows[name].std() / 8)
+    assert sum(column.mean is not None for column in columns.values()) > len(columns) / 2
+    grouped = world.while_serving(lambda: world.operator.sites.describe("tumours", by=LABEL))
+    assert [(group.name, group.rows) for group in grouped.groups] == [("benign", 357), ("malignant", 212)]
+    for group in grouped.groups:
+        for column in group.columns:
+            assert_true_figures(column, rows[rows[LABEL] == group.name][column.name])
+    with pytest.raises(SitesFailed, match=r"north, south \(subset"):
+        world.operator.sites.describe("tumours", ["north", "south"])
 
 
 def test_sites_give_the_model_and_the_metrics_of_a_simulation(world: World):
@@ -252,12 +257,17 @@ def test_a_site_that_is_gone_or_has_left_is_named(world: World):
 
 
 def test_an_account_and_a_server_become_peers_and_the_accounts_key_stays_hidden(world: World):
-    north = world.sites["north"]
-    west = world.sites["west"]
-
     def describe(*names: str):
         return world.while_serving(lambda: world.operator.sites.describe("tumours", names))
 
+    # The third site has left, so the owners have to accept descriptions without it.
+    for name in ("north", "west"):
+        file = world.sites[name].file
+        file.write_text(file.read_text().replace("min_group =", "description_series = 2\nmin_group ="))
+        world.sites[name] = edgetrain.open_site(file, data_dir=world.folder / "cloud", progress=False)
+    north = world.sites["north"]
+    west = world.sites["west"]
+    north.deploy()
     with_keeper = describe("north", "west")
     north.peer("west", west.key())
     west.peer("north", north.key())
