@@ -45,6 +45,8 @@ from edgetrain.inputs.tables.values import DateRule, read_seconds
 
 #: A column's position in each of the site's tables.
 Cells = Sequence[tuple[Table, int]]
+#: Whole numbers that are far apart are no codes if more of them than this are rare.
+MAX_RARE_CODES: Final = 4
 #: The sum of the squares of larger numbers may not fit into a tally.
 MAX_MAGNITUDE: Final = 1e19
 TOO_LARGE: Final = (
@@ -276,12 +278,14 @@ def _numbers(found: Number, values: Float64, min_group: int) -> Described:
             f"{found.name} has a number of {MAX_MAGNITUDE:.0e} or more: "
             "expected smaller ones, or missing with it if it stands for a gap"
         )
-    if len(usual) > MAX_WHOLE or (usual % 1).any():
+    codes, rows = np.unique(values[is_filled], return_counts=True)
+    # Rounded measurements, such as a small site's blood pressures, have few different numbers too.
+    is_measured = np.ptp(usual) > MAX_WHOLE and np.isin(codes[rows < min_group], usual).sum() > MAX_RARE_CODES
+    if len(usual) > MAX_WHOLE or (usual % 1).any() or is_measured:
         column = SiteColumn(
             name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands
         )
         return Described(column, is_filled, values)
-    codes, rows = np.unique(values[is_filled], return_counts=True)
     words = tuple(map(spell_number, codes.tolist()))
     named = [word for word, count in zip(words, rows, strict=True) if count >= min_group]
     column = SiteColumn(name=found.name, kind="codes", words=named, unit=found.unit)

@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain.cli.display.site_log import show_entry
 from edgetrain.clients.shared import layout
-from edgetrain.contracts import SiteTerms, TallyQuestion
+from edgetrain.contracts import Masks, TallyQuestion
 from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SitesFailed
@@ -90,7 +90,7 @@ def study(operator: Operator) -> Study:
 def test_three_sites_pool_and_may_be_asked_again(study: Study, has_peers, capsys):
     if has_peers:
         pin_all(study.operator)
-    asked = {"by": "arm", "follow_up": FollowUp("days", "death")}
+    asked = {"by": "arm", "follow_up": FollowUp("days", "death", 180)}
     first = study.describe(**asked)
     assert (first.is_pooled, by_name(first)["bleeding"].words) == (True, {"0": 588, "1": 12})
     assert study.describe(by="sex").by == "sex"
@@ -120,12 +120,7 @@ def test_two_sites_do_not_pool(study: Study):
 
 
 def test_small_counts_need_masks_that_are_bound_to_the_question(study: Study, monkeypatch):
-    make = SiteTerms.model_copy
-
-    def with_other_nonce(terms, update):
-        return make(terms, update={"masks": update["masks"].model_copy(update={"nonce": "0" * 32})})
-
-    monkeypatch.setattr(SiteTerms, "model_copy", with_other_nonce)
+    monkeypatch.setattr("edgetrain.sdk.sites.asking.Masks", lambda **fields: Masks(**fields | {"nonce": "0" * 32}))
     with pytest.raises(SitesFailed, match=r"north, south, west \(masks"):
         study.questions().tally(POOLED)
 
