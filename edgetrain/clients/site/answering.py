@@ -22,7 +22,7 @@ from edgetrain.clients.site.releases import (
     check_sites,
     plan_release,
 )
-from edgetrain.clients.site.tallying import make_tally
+from edgetrain.clients.site.tallying import is_coarse, make_tally
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import SiteOrder, SitePolicy, SiteResult, TaskPolicy
 from edgetrain.errors import ObjectNotFound, WorkRefused
@@ -66,7 +66,7 @@ def answer_question(store: ObjectStore, folder: Path, order: SiteOrder, policy: 
             return SiteResult(columns=tables.said.model_copy(update=offers))
         # Only one grid of a column's times is counted exactly, because two would differ by a few people.
         grid = None
-        if question.survival is not None and is_pooled:
+        if question.survival is not None and is_pooled and is_coarse(tables, question.survival):
             time = plain(question.survival.time)
             if all(one.grid[1] == question.survival.step for one in related if one.grid and one.grid[0] == time):
                 grid = time, question.survival.step

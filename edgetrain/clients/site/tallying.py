@@ -153,6 +153,15 @@ class _ColumnCounter:
         return make_blocks(self._list_placed(cell), self._min_group, is_pooled=self._is_pooled)
 
 
+def is_coarse(tables: SiteTables, asked: SurvivalQuestion) -> bool:
+    """Return whether a grid reaches the site's median time. In a finer one, an interval would be one person's time."""
+    time = tables.columns.get(plain(asked.time))
+    if time is None or time.numbers is None:
+        return False
+    usual = make_blocks(time.numbers[time.is_filled], tables.said.min_group).means
+    return bool(asked.step * MAX_STEPS >= np.median(usual))
+
+
 def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, has_exact_times: bool) -> Int64:
     """Return the curves [cells, CURVE_NUMBERS]. Rows without a time or without an event's value are left out."""
     min_group = plan.release.layout.min_group
@@ -171,20 +180,17 @@ def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, ha
         raise DataFileInvalid(f"{time.column.name} has a negative time: expected 0 or more")
     # 0 is for a censored row, 1 for an event, and 2 for a row that is left out.
     states = np.where(time.is_filled, np.array([*(EVERY[word] for word in event.words), 2])[event.places], 2)
-    # With a step that is much shorter than the usual times, an interval would be one person's time.
-    usual = make_blocks(time.numbers[time.is_filled], min_group).means
-    is_exact = has_exact_times and asked.step * MAX_STEPS >= np.median(usual)
     low, high = hide_counts(_count_table(plan, (states == 1).astype(np.int64), 2), min_group)
     ends = np.array([*asked.ends, np.inf])
     times_plan = plan.numbers[plain(asked.time)]
     for cell in np.flatnonzero(times_plan.is_placed[:-1]):
         censored, events = (time.numbers[times_plan.division.select(cell) & (states == state)] for state in (0, 1))
-        if not is_exact:
+        if not has_exact_times:
             if (low[cell] != high[cell]).any() or any(0 < len(own) < min_group for own in (censored, events)):
                 continue
             censored, events = (make_blocks(times, min_group).means for times in (censored, events))
         is_at_end = ends[np.searchsorted(ends, censored)] == censored
         count = partial(np.bincount, minlength=INTERVALS)
         counts = [count(np.searchsorted(ends, times)) for times in (events, censored[~is_at_end], censored[is_at_end])]
-        curves[cell] = np.concatenate([[0, not is_exact and min_group > 1], *counts])
+        curves[cell] = np.concatenate([[0, not has_exact_times and min_group > 1], *counts])
     return curves

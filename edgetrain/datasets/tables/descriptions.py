@@ -198,7 +198,7 @@ def propose_task_source(
     )
     reasons = explain_settings(survey, can_learn=True, can_keep=False)
     reasons += [f"{sentence}." for sentence in stray_classes(_count_words(label) if classes else {})]
-    if classes and description.min_group > 1:
+    if classes and description.min_group > 1 and label.others != 0:
         reasons.append(
             f"A class with fewer than {description.min_group:,} rows at each site may be missing. "
             "Add it to `labels`, because sites skip the rows of other classes."

@@ -140,7 +140,8 @@ def explain_figures(description: Description) -> Iterator[str]:
     if description.ungrouped:
         yield (
             f"{description.ungrouped:,} rows are in no group: they have no {description.by}, are fewer than {least} at "
-            "their site, or hide such rows. A group with * may lack some of them"
+            "their site, or hide such rows. "
+            "A group with * may lack some of them, in all its figures, curves and tests"
         )
     if description.survival is not None:
         yield from _explain_curves(description.survival, least)
@@ -154,7 +155,7 @@ def _explain_curves(survival: SurvivalDescription, least: str) -> Iterator[str]:
     if survival.is_rounded:
         yield (
             f"Sites have moved each {least} events to their mean time, so the curves and their counts are approximate. "
-            "They count exactly only in a pooled total, and only on the first grid of times"
+            "They count exactly only in a pooled total, and only on the first grid that reaches their median time"
         )
     if survival.hidden_times:
         times = ", ".join(f"{time:g}" for time in survival.hidden_times)

@@ -406,6 +406,12 @@ def test_messages_are_bounded():
         SiteColumns(columns=[SiteColumn(name="a", kind="words", words=words)] * 70, min_group=1)
 
 
+def test_the_largest_question_in_a_log_of_release_0_8_opens_unchanged():
+    column = {"name": "a", "sums": False, "words": [f"word {at}" for at in range(100)], "edges": []}
+    logged = {"columns": [column] * 159}
+    assert TallyQuestion.model_validate(logged).model_dump(mode="json") == logged
+
+
 def test_the_words_of_many_sites_take_several_tallies():
     def site(number):
         words = tuple(f"{number}{at}" for at in range(10))
@@ -489,6 +495,9 @@ def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     american = frame.assign(seen=pd.to_datetime(frame.seen, dayfirst=True).dt.strftime("%m/%d/%Y"))
     folders = sites(tmp_path, frame, american)
     source, reasons = propose_task_source(described(folders, 10), "died", None)
+    assert not any("may be missing" in reason for reason in reasons), "all rows have a named class"
+    rare = sites(tmp_path / "rare", frame.assign(died=[7, *frame.died[1:]]))
+    reasons = propose_task_source(described(rare, 10), "died", None)[1]
     assert "A class with fewer than 10 rows at each site may be missing" in reasons[-2]
     spec = spec_of(task_of(tmp_path, source))
     first = read_examples(folders[0], spec, "a", USUAL)

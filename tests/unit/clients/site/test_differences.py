@@ -279,8 +279,8 @@ def test_groups_that_differ_by_one_measured_person_leave_that_column_out(study: 
     assert (columns["weight"].numbers, columns["weight"].quartiles, columns["days"].numbers) == (0, None, 240)
 
 
-def test_only_the_first_grid_of_times_is_counted_exactly(study: Study):
+def test_only_the_first_grid_that_is_coarse_enough_is_counted_exactly(study: Study):
     def is_rounded(step):
         return study.describe(follow_up=FollowUp("days", "death", step)).survival.is_rounded
 
-    assert [is_rounded(step) for step in (365, 366, 365)] == [False, True, False]
+    assert [is_rounded(step) for step in (1, 365, 366, 365)] == [True, False, True, False]

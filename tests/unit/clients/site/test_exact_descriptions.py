@@ -241,10 +241,6 @@ def test_a_curve_is_hidden_if_a_site_has_too_few_events_to_send(tmp_path):
     assert not three(tmp_path, change, follow_up=DEATHS)[0].survival.curves[0].is_hidden
 
 
-def test_a_grid_for_single_times_gets_only_blocks(tmp_path):
-    assert three(tmp_path, follow_up=FollowUp("days", "death", 1))[0].survival.is_rounded
-
-
 @pytest.mark.parametrize(("column", "value", "message"), [("days", -3, "negative time"), ("death", 2, "the value '2'")])
 def test_a_site_refuses_impossible_follow_up(tmp_path, column, value, message):
     with pytest.raises(DataFileInvalid, match=message):
