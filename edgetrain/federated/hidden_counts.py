@@ -69,7 +69,7 @@ def _choose_hidden(table: Int64, has_hidden_total: Mask, min_group: int) -> Mask
         best = np.unravel_index(room[np.ix_(rows, columns)].argmax(), room.shape)
         if room.max() < min_group // 2:
             return np.tile(totals > 0, (len(table), 1)) | is_hidden
-        is_hidden[np.ix_([row, rows[best[0]]], [column, columns[best[1]]])] = True
+        is_hidden[np.ix_([row, int(rows[best[0]])], [column, int(columns[best[1]])])] = True
     return is_hidden
 
 

@@ -173,17 +173,9 @@ def _check_terms(rules: TaskPolicy, terms: SiteTerms, masks: Masks | PeerMasks |
         _check_masks(rules, terms.masks)
 
 
-def count_pooled_sites(policy: SitePolicy, rules: TaskPolicy) -> int | None:
-    """Return the fewest sites of a sum into which this site puts small counts, or None if it never does.
-
-    That needs masks that the policy itself requires: otherwise the operator could name a keeper of its choice.
-    """
-    return rules.min_pooled_sites if policy.peers or rules.mask_keeper else None
-
-
 def _check_pooling(policy: SitePolicy, rules: TaskPolicy, terms: SiteTerms) -> None:
     """Check that small counts go only into a sum over all of enough sites, which all answer the same question."""
-    needed = count_pooled_sites(policy, rules)
+    needed = policy.count_pooled_sites(rules)
     sites = len(set(terms.sites))
     if needed is None or sites < needed or terms.masks is None or terms.masks.fewest != sites:
         raise WorkRefused("the question asks for small counts, which min_pooled_sites does not allow", code="cohort")

@@ -58,7 +58,7 @@ def answer_question(store: ObjectStore, folder: Path, order: SiteOrder, policy: 
         related = [one for one, release in entries if one.task == terms.task or plan.release.has_same_rows(release)]
         check_sites(sites, related, is_pooled=is_pooled)
         if question is None:
-            needed = rules.count_pooled_sites(policy, allowed)
+            needed = policy.count_pooled_sites(allowed)
             offers = {
                 "shares_sums": rules.allows_sums(policy, allowed),
                 "can_pool": needed is not None and len(sites) >= needed and can_pool(sites, related),

@@ -30,7 +30,7 @@ def mix(keys: UInt64) -> UInt64:
     """Return hashes in which every bit depends on all bits of the keys (the last step of SplitMix64)."""
     keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
     keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
-    return keys ^ (keys >> 31)
+    return (keys ^ (keys >> 31)).astype(np.uint64, copy=False)
 
 
 def hash_values(column: Described) -> UInt64:

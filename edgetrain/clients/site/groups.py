@@ -86,7 +86,7 @@ def make_blocks(numbers: Float64, min_group: int, *, is_pooled: bool = False) ->
     return Blocks(np.sort(lows), np.sort(np.repeat(means, sizes)), np.sort(highs))
 
 
-def _round_outwards(numbers: Float64, most: Array) -> tuple[Float64, Float64]:
+def _round_outwards(numbers: Float64, most: Array | float) -> tuple[Float64, Float64]:
     """Round numbers down and up, to the largest power of ten that is at most `most`, or to 1 if that is 0."""
     power = np.floor(np.log10(np.where(most > 0, most, 1).clip(1e-300)))
     # Dividing by a power of ten gives the same float as reading the decimal number, and multiplying by 0.1 does not.
@@ -160,7 +160,7 @@ def choose_shown(sizes: Int64, is_wanted: Mask) -> Mask:
     The sum over all rows is known, so a group that is not wanted needs a second that is held back. That is the rest,
     which comes last and for which nobody asks, or else the smallest.
     """
-    is_shown = is_wanted | (sizes == 0)
+    is_shown: Mask = is_wanted | (sizes == 0)
     if (~is_shown).sum() == 1:
         costs = np.where(is_shown & (sizes > 0), np.append(sizes[:-1], 0), math.inf)
         is_shown[costs.argmin()] = False

@@ -21,7 +21,6 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
-from edgetrain.clients.shared.rules import count_pooled_sites
 from edgetrain.contracts import Invitation, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.inputs.declarations import find_settings
 
@@ -142,6 +141,6 @@ def policy_words(
     budget = [] if has_other else [budget_words(policy.max_example_epsilon, [spec], counts_people=counts_people)]
     if "sums" in rules.shares and not (policy.max_epsilon or policy.max_example_epsilon):
         budget.append(SUMS)
-    if "statistics" in rules.shares and count_pooled_sites(policy, rules) is not None:
+    if "statistics" in rules.shares and policy.count_pooled_sites(rules) is not None:
         budget.append(POOLING)
     return budget if policy.peers else [*budget, keeper_words(rules.mask_keeper, invitation)]

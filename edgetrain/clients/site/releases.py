@@ -127,8 +127,8 @@ def plan_release(tables: SiteTables, by: str | None, earlier: Sequence[Release],
     """
     hashes = [hash_values(column) for column in tables.columns.values()]
     row_hashes = np.zeros(tables.rows, np.uint64)
-    for own in hashes:
-        row_hashes = mix(row_hashes + own)
+    for of_column in hashes:
+        row_hashes = mix(row_hashes + of_column)
     words, division = _divide(tables, by, row_hashes, min_group)
     layout = ReleaseLayout(min_group=min_group, columns=tuple(tables.columns), by=by, groups=words)
     rows = np.stack([_sketch_cells(own, division.groups, len(words)) for own in hashes], axis=1)

@@ -183,7 +183,7 @@ def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, ha
     low, high = hide_counts(_count_table(plan, (states == 1).astype(np.int64), 2), min_group)
     ends = np.array([*asked.ends, np.inf])
     times_plan = plan.numbers[plain(asked.time)]
-    for cell in np.flatnonzero(times_plan.is_placed[:-1]):
+    for cell in np.flatnonzero(times_plan.is_placed[:-1]).tolist():
         censored, events = (time.numbers[times_plan.division.select(cell) & (states == state)] for state in (0, 1))
         if not has_exact_times:
             if (low[cell] != high[cell]).any() or any(0 < len(own) < min_group for own in (censored, events)):

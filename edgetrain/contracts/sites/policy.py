@@ -261,6 +261,13 @@ class SitePolicy(Contract):
         """Return the keys with which the site may decrypt its data."""
         return (self.data_key,) if isinstance(self.data_key, str) else self.data_key or ()
 
+    def count_pooled_sites(self, rules: TaskPolicy) -> int | None:
+        """Return the fewest sites of a sum into which a task's rules put small counts, or None if they never do.
+
+        That needs masks that the policy itself requires: otherwise the operator could name a keeper of its choice.
+        """
+        return rules.min_pooled_sites if self.peers or rules.mask_keeper else None
+
     def as_deployed(self) -> str:
         """Return the policy as JSON, without defaults and without the path of the invitation."""
         # This text configures the site's stack, and is hashed. The invitation's path matters only on the owner's

@@ -121,7 +121,7 @@ def describe(
         follow_up = check_follow_up(columns, large, follow_up)
     spellings = {} if divider is None else list_groups(divider)
     groups = [None, *spellings.values()]
-    tallies = Tallies(ask_tally, divider and divider.name, is_pooled=is_pooled)
+    tallies = Tallies(ask_tally, None if divider is None else divider.name, is_pooled=is_pooled)
     asked = [guess_words(one, expected.get(plain(one.name), ())) if is_pooled else (*one.words,) for one in columns]
     parts = tallies.count(
         [
@@ -310,7 +310,7 @@ def _with_survival(
     asked = SurvivalQuestion(time=follow_up.time, event=follow_up.event, step=step, groups=[*spellings.values()])
     counts = tallies.count_curves(asked)
     # The groups without spellings come last, and have no rows.
-    names = [group.name for group in description.groups] or [None]
+    names: list[str | None] = [group.name for group in description.groups] or [None]
     counts = np.pad(counts, ((0, len(names) - len(counts)), (0, 0)))
     return description.model_copy(update={"survival": describe_survival(asked, names, counts, description.min_group)})
 

@@ -29,7 +29,7 @@ from edgetrain.clients.shared.data import (
 )
 from edgetrain.clients.shared.kept_sides import KeptSides, Past, advise_forgetting
 from edgetrain.clients.shared.needs import list_needs, trains_layer
-from edgetrain.clients.shared.rules import count_pooled_sites, protects_examples
+from edgetrain.clients.shared.rules import protects_examples
 from edgetrain.clients.site.describing import columns_of
 from edgetrain.clients.site.places import OpenData, as_placed
 from edgetrain.clients.site.plain_words import describe_uncovered, exact_count_words, policy_words, round_size
@@ -309,7 +309,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     if has_own_order:
         yield "a checksum of the columns' names, by which a run checks that all sites have the same order"
     counted = "people" if rules.read.named_persons else "rows"
-    pooled = count_pooled_sites(policy, rules)
+    pooled = policy.count_pooled_sites(rules)
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set and about left-out examples, {masked}",
         "noisy_metrics": (
