@@ -162,7 +162,8 @@ def describe(
     label = require_one_label(label_column) if label_column else None
     time = None
     if event_column is not None:
-        time, label = label, None
+        time = label
+        label = None
     if event_column is not None and (learn or model):
         raise UsageError(
             f"--{'learn' if learn else 'model'} is for a task, and --event-column writes none: leave it out"

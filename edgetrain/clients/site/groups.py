@@ -25,7 +25,7 @@ REACH: Final = 0.5
 #: The largest share of the squared distances from the median that all outliers may have. In a whole column, there are
 #: also limits for the furthest one, and for the furthest two.
 MAX_OUTLIERS_SHARE: Final = 0.9
-MAX_FURTHEST_SHARES: Final = (1 / 2, 2 / 3)
+MAX_TOP_SHARES: Final = (1 / 2, 2 / 3)
 #: In a pooled sum, a number is known to the largest power of ten that is at most this share of the deviation.
 POOLED_STEP: Final = 0.25
 
@@ -115,7 +115,7 @@ def choose_summed(numbers: Float64, min_group: int) -> Mask:
     The `min_group` numbers that are furthest from the median are then left out, so that they hide each other.
     """
     rows = np.flatnonzero(~np.isnan(numbers))
-    while len(rows) >= min_group and is_dominated(numbers[rows], min_group, MAX_FURTHEST_SHARES):
+    while len(rows) >= min_group and is_dominated(numbers[rows], min_group, MAX_TOP_SHARES):
         own = numbers[rows]
         rows = rows[np.lexsort((own, np.abs(own / 2 - np.median(own / 2))))[:-min_group]]
     is_summed = np.zeros(len(numbers), np.bool_)

@@ -56,7 +56,7 @@ def add_distributions(
     for place, cells in enumerate(table):
         for cell, column in enumerate(cells):
             if column.kind == "codes":
-                ranks[place, cell] = Ranks.of_codes(column.bound_words(), column.bound("values").high)
+                ranks[place, cell] = Ranks.from_codes(column.bound_words(), column.bound("values").high)
             elif column.kind == "numbers" and cells[0].numbers:
                 own = ranks[place, cell] = Ranks(values[place][cell])
                 probes[place, cell] = own.choose_first_probes(*(column if column.numbers else cells[0]).get_moments())

@@ -41,7 +41,7 @@ class Ranks:
     step: Fraction = Fraction(0)
 
     @classmethod
-    def of_codes(cls, counts: Mapping[str, Bounds], values: int) -> Self:
+    def from_codes(cls, counts: Mapping[str, Bounds], values: int) -> Self:
         """Return the ranks that follow from the counts of a column's codes."""
         ranks = cls(values)
         for code, count in sorted((float(word), bounds.low) for word, bounds in counts.items()):

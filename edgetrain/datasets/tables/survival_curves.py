@@ -44,7 +44,7 @@ class LifeTable:
     rows: int
 
     @classmethod
-    def of_counts(cls, counts: Int64) -> Self:
+    def from_counts(cls, counts: Int64) -> Self:
         """Return the table of a curve's counts."""
         events, censored_within, censored_at_end = counts[2:].reshape(3, INTERVALS)
         entering = (events + censored_within + censored_at_end)[::-1].cumsum()[::-1]
@@ -62,7 +62,7 @@ def describe_survival(
     asked: SurvivalQuestion, names: Sequence[str | None], counts: Int64, min_group: int
 ) -> SurvivalDescription:
     """Return the curves with these `names` from their `counts`, at the times that the rule for small groups allows."""
-    tables = [LifeTable.of_counts(own) for own in counts]
+    tables = [LifeTable.from_counts(own) for own in counts]
     # A curve that lacks a site would lack just the site with few events, and so be too good.
     is_shown = [not own[0] and table.rows >= min_group for own, table in zip(counts, tables, strict=True)]
     shown = [table for table, is_its in zip(tables, is_shown, strict=True) if is_its]

@@ -8,6 +8,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import Description
 from edgetrain.contracts.sites.descriptions import Bounds, ColumnDescription, Quartile, SurvivalDescription
@@ -111,8 +112,8 @@ def describe_log_rank(survival: SurvivalDescription) -> str | None:
     if test is None:
         return "No log-rank test: a group is hidden, or has too few events" if len(survival.curves) > 1 else None
     p_value = f"p < {MIN_P_VALUE}" if test.p_value < MIN_P_VALUE else f"p = {test.p_value:.2g}"
-    degrees = f"{test.degrees_of_freedom} degree{'s' * (test.degrees_of_freedom > 1)} of freedom"
-    return f"Log-rank test: chi-square {test.chi_square:.2f} with {degrees}, {p_value}"
+    degrees = counted(test.degrees_of_freedom, "degree")
+    return f"Log-rank test: chi-square {test.chi_square:.2f} with {degrees} of freedom, {p_value}"
 
 
 def explain_figures(description: Description) -> Iterator[str]:

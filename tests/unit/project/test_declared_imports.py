@@ -21,6 +21,7 @@ EXTRAS = {
     "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},
     "edgetrain.sdk.simulation.processes": {"tasks"},
+    "edgetrain.sdk.sites.description_files": {"plots"},
     "edgetrain.datasets": {"tasks"},
     "edgetrain.models.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
