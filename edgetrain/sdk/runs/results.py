@@ -53,6 +53,7 @@ if TYPE_CHECKING:
 
     from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
+    from edgetrain.sdk.models.coefficients import CoefficientTable
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.model_source import ModelSource
     from edgetrain.sdk.models.predictions import Predictions
@@ -220,6 +221,14 @@ class Result:
 
         return rank_columns(self._spec, self._trained)
 
+    @property
+    def coefficients(self) -> "CoefficientTable | None":
+        """For a regression: its estimates with standard errors, intervals and p-values. It is None for other models."""
+        from edgetrain.sdk.models.coefficients import CoefficientTable
+
+        table = self.run.model.coefficients
+        return None if table is None else CoefficientTable(table)
+
     @cached_property
     def report(self) -> str:
         """The run's report, a complete HTML page. It shows no single example."""
@@ -314,7 +323,7 @@ class Result:
     ) -> Path:
         """Write the model, `history.csv` and `report.html` into a folder, and return it.
 
-        `edgetrain.predict` takes the folder.
+        `edgetrain.predict` takes the folder. A regression also gets `coefficients.csv`.
 
         An earlier model in the folder is replaced. Files that Edgetrain has not written, or that you have changed,
         are never touched.
@@ -367,7 +376,8 @@ class Result:
     def _require_exporter(self) -> "Exporter":
         """Return the object that runs the trainer's `export`, or raise `UsageError` if the task has no trainer."""
         if self._spec.is_standalone:
-            raise UsageError(f"task {self._spec.task} has trees, and no trainer: use `save(FOLDER)` or `weights`")
+            has = "a regression" if self._spec.is_regression else "trees"
+            raise UsageError(f"task {self._spec.task} has {has}, and no trainer: use `save(FOLDER)` or `weights`")
         if self._exporter is None:
             raise UsageError(
                 f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`, "
@@ -387,13 +397,19 @@ class Result:
         return personalize(shared, self._client, lambda _: self._trained, describe)
 
     def predict(
-        self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
+        self,
+        rows: "RowsLike",
+        *,
+        thresholds: "ThresholdsLike | None" = None,
+        explain: bool = False,
+        **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
         """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`.
 
         Args:
             rows: The input, as for `edgetrain.predict`.
             thresholds: As in `edgetrain.predict`.
+            explain: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
         """
         from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
@@ -411,7 +427,7 @@ class Result:
         # The prediction gets the files of a version in memory, by their names. A trainer's are exported once.
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
-            return predict_from_files(self._runnable | self._reference, rows, thresholds)
+            return predict_from_files(self._runnable | self._reference, rows, thresholds, explain=explain)
         if self._frozen is None:
             raise UsageError(f"this version of task {self._spec.task} has no {keys.MODEL_FILE}")
         files = {
@@ -421,9 +437,9 @@ class Result:
         }
         if self._spec.is_standalone:  # a forest's tensors are passed in the file of weights
             files[keys.WEIGHTS_FILE] = encode(self._trained)
-        return predict_from_files(
-            files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows, thresholds
-        )
+        if self._detector is not None:
+            files[keys.DETECTOR_FILE] = self._detector
+        return predict_from_files(files, rows, thresholds, explain=explain)
 
     def plot(self, path: str | Path | None = None) -> "Figure":
         """Draw the task's score and the losses by round. A notebook shows the returned figure.

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import limits
-from edgetrain.errors import SiteInvalid, TaskNotFound, UsageError
+from edgetrain.errors import SiteInvalid, TaskNotFound
 from edgetrain.ids import is_id
 from edgetrain.sdk.wording.boundary import word_for_python
 
@@ -60,7 +60,8 @@ class Sites:
 
         It can be used once, within 14 days, and cancels earlier ones of its name.
 
-        Its `code` is a secret.
+        Its `code` is a secret. A site that has joined is invited to further tasks in the same way, without a code,
+        and needs neither `account` nor `server`.
 
         Args:
             name: The site's name in runs and reports.
@@ -71,17 +72,13 @@ class Sites:
             epsilon: Propose this privacy budget for each example. The owner decides.
 
         Raises:
-            UsageError: An argument is invalid, or a site with this name has joined.
+            UsageError: An argument is invalid, or a site with this name has joined from another place,
+                or for these tasks.
         """
         from edgetrain.sdk.sites.inviting import invite
 
-        # Exactly one of the two has to be given.
-        if server == (account is not None):
-            raise UsageError(
-                "expected either the site's AWS account (--account 111122223333), or --server for a site on a server"
-            )
         tasks = task if isinstance(task, Sequence) and not isinstance(task, str) else [task]
-        return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon)
+        return invite(self._session, name, account, tasks, datetime.now(UTC), epsilon, server=server)
 
     def program(self, task: "str | Path | Task") -> str:
         """Return the hash by which owners approve a task's current program.
@@ -210,7 +207,7 @@ class Sites:
 
         Args:
             task: The name or the file of the task that the sites were invited for.
-            sites: Their names. Default: all that have joined for the task and are not suspended.
+            sites: Their names. Default: all that have accepted an invitation for the task and are not suspended.
             by: Also describe each group of rows with the same word or code in this column.
             label_column: For Kaplan-Meier curves, the column of times. Default: that of a survival task.
             event_column: The column that says whether the event has happened. Default: that of a survival task.
@@ -244,7 +241,10 @@ class Sites:
         store = site_store(session)
         connection = session.connection
         chosen = choose_sites(
-            store, name, [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites
+            store,
+            name,
+            [site.strip() for site in sites.split(",")] if isinstance(sites, str) else sites,
+            session.reporter.note,
         )
         # A site in an AWS account has a function that wakes it for a question, and `row.wake` is its ARN. Invoking that
         # takes a Lambda client for its region. A site on a server has no such function.

@@ -1,6 +1,7 @@
 """Sites refuse a description whose difference from an earlier one would show a few people."""
 
 import time
+import tomllib
 
 import numpy as np
 import pandas as pd
@@ -8,7 +9,8 @@ import pytest
 
 from edgetrain.cli.display.site_log import show_entry
 from edgetrain.clients.shared import layout
-from edgetrain.contracts import Masks, TallyQuestion
+from edgetrain.clients.site.policy_file import write_further_tasks
+from edgetrain.contracts import Invitation, InvitedTask, Masks, SiteData, TallyQuestion
 from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SitesFailed
@@ -123,6 +125,15 @@ def test_small_counts_need_masks_that_are_bound_to_the_question(study: Study, mo
     monkeypatch.setattr("edgetrain.sdk.sites.asking.Masks", lambda **fields: Masks(**fields | {"nonce": "0" * 32}))
     with pytest.raises(SitesFailed, match=r"north, south, west \(masks"):
         study.questions().tally(POOLED)
+
+
+@pytest.mark.parametrize("present", [None, 3, 5])
+def test_a_further_task_pools_only_as_the_present_one_does(study: Study, present):
+    north = study.operator.sites["north"]
+    north.allow(min_pooled_sites=present)
+    invitation = Invitation.model_construct(tasks={"risk": InvitedTask()}, mask_keeper=None)
+    text = write_further_tasks(north.policy, invitation, "risk.json", {"risk": "s3://ward/risk/"}, {}, SiteData())
+    assert tomllib.loads(text)["tasks"]["risk"].get("min_pooled_sites") == present
 
 
 # --- other sites
