@@ -131,7 +131,7 @@ def test_small_counts_need_masks_that_are_bound_to_the_question(study: Study, mo
 def test_a_further_task_pools_only_as_the_present_one_does(study: Study, present):
     north = study.operator.sites["north"]
     north.allow(min_pooled_sites=present)
-    invitation = Invitation.model_construct(tasks={"risk": InvitedTask()}, mask_keeper=None)
+    invitation = Invitation.model_construct(tasks={"risk": InvitedTask()}, mask_keeper=None, account=None)
     text = write_further_tasks(north.policy, invitation, "risk.json", {"risk": "s3://ward/risk/"}, {}, SiteData())
     assert tomllib.loads(text)["tasks"]["risk"].get("min_pooled_sites") == present
 
