@@ -164,6 +164,7 @@ class AnswerResults(Contract):
     effective_examples: float | None = optional(
         "How many independent examples these are worth, if they have sources or weights.", ge=0
     )
+    events: int | None = optional("For survival: how many of the examples that count have the event.", ge=0)
     tested_by: TestedBy = "cloud"
     scores: dict[str, float] = Field(
         default_factory=dict, description="The usual metrics of its kind of task, whichever metrics the task names."

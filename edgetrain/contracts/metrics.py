@@ -82,6 +82,7 @@ METRICS: Final[dict[str, Metric]] = {
     "mean_io_u": Metric("Mean IoU"),
     **OVERLAPS,
     "r2_score": Metric("R²"),
+    "concordance": Metric("Concordance"),
     **_titled("pearson_correlation concordance_correlation cosine_similarity"),
     **_titled("binary_crossentropy categorical_crossentropy sparse_categorical_crossentropy", is_error=True),
     "kl_divergence": Metric("KL divergence", is_error=True),
@@ -89,6 +90,8 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("mean_absolute_error mean_squared_error root_mean_squared_error", is_error=True),
     **_titled("mean_absolute_percentage_error mean_squared_logarithmic_error", is_error=True),
 }
+#: Harrell's C, the score of a survival model.
+CONCORDANCE: Final = "concordance"
 MAE: Final = "mean_absolute_error"
 MSE: Final = "mean_squared_error"
 RMSE: Final = "root_mean_squared_error"

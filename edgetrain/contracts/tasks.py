@@ -37,6 +37,8 @@ from edgetrain.migrations.records.task_spec import read_input_kind, read_task_sp
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
 #: objects in an image, or the time to an event.
 Kind = Literal["classification", "multilabel", "regression", "detection", "survival"]
+#: The name of what a survival model answers: a row's hazard, divided by that of the average training row.
+HAZARD_RATIO: Final = "hazard_ratio"
 #: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, one of a detector's
 #: (`edgetrain.models.detection.centres.LOSSES`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
@@ -136,6 +138,7 @@ class InputSpec(Contract):
         default=None, description="The column with the labels, if it is not the usual one."
     )
     event_column: str | None = optional("For survival: the column that says whether a row's time ended with the event.")
+    event_codes: dict[str, bool] | None = optional("Which of that column's values mean the event, if not the usual.")
     names: tuple[str, ...] = Field(
         default=(), description="The names of the model's inputs, which order a table's columns if `columns` is null."
     )
@@ -339,6 +342,11 @@ class TaskSpec(Contract):
     def is_regression(self) -> bool:
         """Return whether the model is that of the learner `Regression`. Its `kind` may be another one."""
         return self.learner is not None and self.learner.is_regression
+
+    @property
+    def served_kind(self) -> Kind:
+        """Return the kind of its answers. A survival model answers like a regression, with the `HAZARD_RATIO`."""
+        return "regression" if self.kind == "survival" else self.kind
 
     @property
     def has_model_file(self) -> bool:

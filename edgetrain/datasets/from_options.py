@@ -136,9 +136,11 @@ def open_named_data(
     has_clients = options.clients is not None or options.client_column is not None or owner is not None
     # A folder's files can name the clients, but a single table needs an option that divides it.
     if name == "csv" and not (frames or has_clients or wants_forecast(options.ahead, task)):
-        if path.is_file():
+        if wants_survival(options, task) and (path.is_file() or path in list_tables(path, names_clients=True)):
+            options = replace(options, clients=1)
+        elif path.is_file():
             raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
-        if path.is_dir() and path in list_tables(path, names_clients=True):
+        elif path.is_dir() and path in list_tables(path, names_clients=True):
             raise UsageError(
                 f"--csv {path} is one table, whose parts are no clients: "
                 "expected --client-column NAME or --clients N, too"
@@ -334,6 +336,14 @@ def _hold_out_by_position(hold_out: HoldOut) -> HoldOut:
     return HoldOut(hold_out.share, hold_out.seed, last=hold_out.last)
 
 
+def wants_survival(options: OptionFields, task: Task | None) -> bool:
+    """Return whether the labels are times to an event.
+
+    A single table is then one client by default, because Cox's model compares only the rows of the same client.
+    """
+    return options.event_column is not None or (task is not None and task.kind == "survival")
+
+
 def open_named_tables(options: OptionFields, frames: Mapping[str, Any] | None = None) -> "Tables":
     """Return the tables of `--csv`, or these DataFrames.
 
@@ -356,6 +366,7 @@ def _make_table_options(options: OptionFields) -> "TableOptions":
         ignored=list_texts(options.ignore_column),
         kept=list_texts(options.keep_column),
         texts=list_texts(options.text_column),
+        event_column=options.event_column,
     ).with_labels(list_texts(options.label_column))
 
 

@@ -149,6 +149,15 @@ class _FirstFields:
             metavar="NAME",
         ),
     ] = None
+    event_column: Annotated[
+        str | None,
+        Option(
+            TABLES,
+            "For survival: the column that says whether the label's time ended with the event. "
+            "status=2 also names the value that means the event.",
+            metavar="NAME",
+        ),
+    ] = None
     learn: Annotated[
         Learned | Literal["classes", "numbers", "counts", "tags"] | None,
         Option(

@@ -159,6 +159,10 @@ class Task(ABC):
     average_boxes: ClassVar[bool] = False
     #: The column of a table that contains the classes or the tags, unless an import names another.
     label_column: ClassVar[str] = "label"
+    #: For survival: the column that says whether a row's time has ended with the event. `labels` names that of times.
+    event_column: ClassVar[str | None] = None
+    #: Whether each value of that column means the event, if they are not the usual ones (`EventColumn`).
+    event_codes: ClassVar[Mapping[Any, bool] | None] = None
     #: Examples in one call of the program; a smaller batch is masked, a larger one accumulated.
     program_batch: ClassVar[int] = 20
     #: The task's own defaults for a run and for a central training.

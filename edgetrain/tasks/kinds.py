@@ -1,8 +1,8 @@
 """The kinds of tasks, and the defaults that follow: a task's loss, its metrics and the shape of its labels.
 
-The kinds are classification, multilabel, regression and detection. A task may state its `kind`, its `loss`, both or
-neither, and what it leaves out is derived from the rest. `Task` declares these attributes with `following`, which
-computes a value from the class unless a subclass has set one.
+The kinds are classification, multilabel, regression, detection and survival. A task may state its `kind`, its `loss`,
+both or neither, and what it leaves out is derived from the rest. `Task` declares these attributes with `following`,
+which computes a value from the class unless a subclass has set one.
 
 A *trainer* is a task with the user's own training code in place of a Keras model. A *head* is one output of a model
 that has several.
@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any, Final, cast, get_args
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, LabelScale, TensorSpec, find_metric
-from edgetrain.contracts.metrics import ENDINGS
+from edgetrain.contracts.metrics import CONCORDANCE, ENDINGS
 from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
 
@@ -35,6 +35,7 @@ LOSSES: Final[dict[str, Kind]] = {
     **dict.fromkeys(("mean_absolute_percentage_error", "mean_squared_logarithmic_error"), "regression"),
     **dict.fromkeys(("poisson", "cosine_similarity"), "regression"),
     **dict.fromkeys(OF_DETECTORS, "detection"),
+    LOSS_OF_KIND["survival"]: "survival",
 }
 #: Other names: Keras's abbreviations, and losses that differ only in the encoding of classes or logits.
 OTHER_NAMES: Final = {
@@ -52,6 +53,7 @@ METRICS_OF_KIND: Final[dict[Kind, tuple[str, ...]]] = {
     "multilabel": ("f1_score", "accuracy"),
     "regression": ("mean_absolute_error", "r2_score"),
     "detection": ("ap50", "ap"),
+    "survival": (CONCORDANCE,),
 }
 #: For numbers that are mostly zero. The absolute error rewards their median, so always answering 0 would win by it.
 METRICS_OF_MEANS: Final = ("root_mean_squared_error", "r2_score", "mean_absolute_error")
@@ -104,7 +106,7 @@ def complaint_about(task: Any) -> str | None:
         return f"kind is {task.kind!r}: expected one of {', '.join(get_args(Kind))}"
     loss = loss_named(task.loss)
     if loss is None:
-        of_keras = ", ".join(sorted(LOSSES.keys() - {CLASSES, *OF_DETECTORS}))
+        of_keras = ", ".join(sorted(LOSSES.keys() - {CLASSES, *OF_DETECTORS, LOSS_OF_KIND["survival"]}))
         return f"loss is {task.loss!r}: expected a function, or a loss of Keras: {of_keras}"
     if loss == OWN and not is_stated(task, "kind") and _name_of_object(task.loss) is None:
         return 'loss is a function: expected kind as well, such as kind = "regression", to define the labels'
@@ -182,7 +184,7 @@ def metrics_of(task: Any) -> tuple[str, ...]:
 
 def labels_of(task: Any) -> tuple[TensorSpec, ...]:
     """Return the shape of an example's labels: a class's number, or a number for each label."""
-    several = task.kind in ("multilabel", "regression")
+    several = task.kind in ("multilabel", "regression", "survival")
     return (TensorSpec(name="y", shape=(len(task.labels),) if several else ()),)
 
 

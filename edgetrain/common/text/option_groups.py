@@ -36,7 +36,7 @@ QUERY_READING: Final = tuple(name for name, option in DECLARATIONS.items() if op
 #: The options that say how the input of a prediction is read, be it a table or a log.
 PREDICTING: Final = (*READING, "time_column", "rate")
 #: The options that say how labelled files are read for an existing model.
-MEASURING: Final = ("labels_from", "label_column", "client_column", "sources", *PREDICTING)
+MEASURING: Final = ("labels_from", "label_column", "event_column", "client_column", "sources", *PREDICTING)
 #: The options of `tasks new` that need `--sample`, a small file or folder of example data. `missing` needs none: its
 #: texts, which stand for a missing value, are written into the task's file.
 NEEDING_SAMPLE: Final = (
@@ -45,7 +45,7 @@ NEEDING_SAMPLE: Final = (
 )
 #: All data options of `tasks new`.
 DESCRIBING: Final = (
-    *("label_column", "classes", "bounds", "categories", "text_column", "missing"),
+    *("label_column", "event_column", "classes", "bounds", "categories", "text_column", "missing"),
     *(name for name in INPUT_OPTIONS if name not in NEEDING_SAMPLE),
     *NEEDING_SAMPLE,
 )

@@ -19,6 +19,7 @@ from edgetrain.datasets.tables.files import TableOptions
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, Text
+from edgetrain.inputs.tables.events import EventColumn, list_event_values
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
@@ -97,6 +98,23 @@ def check_label_column(task: Task, table: Table, name: str) -> None:
     if task.task_origin is not None and columns_of(task) and table.find(predicted) not in (None, table.find(name)):
         raise UsageError(
             f"--label-column is {name}, but task {task.name} predicts the column {predicted}. {advise_generating(task)}"
+        )
+
+
+def check_event_column(task: Task, table: Table, given: EventColumn) -> None:
+    """Refuse a value of `--event-column` that contradicts the task's own events in this table.
+
+    It is accepted if the table lacks the task's column, or has other codes in it than the task knows.
+    """
+    own = EventColumn.find(task.input_spec)
+    if own is None or (place := table.find(own.name)) is None:
+        return
+    meanings = {value: own.interpret(value) for value in list_event_values(table, place)}
+    is_same = place == given.locate(table) and all(given.interpret(value) == meanings[value] for value in meanings)
+    if not is_same and None not in meanings.values():
+        raise UsageError(
+            f"{option('event_column')} names other events than task {task.name} has. {own.describe()} "
+            f"{advise_generating(task)}"
         )
 
 

@@ -26,6 +26,7 @@ from edgetrain.datasets.tables.model_choice import ModelChoice, check_trees
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.datasets.task_text import NON_NEGATIVE, OF_CLIENTS, format_assignment, format_by_class, quote_text
+from edgetrain.errors import UsageError
 from edgetrain.ids import is_id
 from edgetrain.inputs.tables.columns import Category, Column, Number
 from edgetrain.inputs.tables.survey import Spread
@@ -59,7 +60,7 @@ def is_generated(file: Path) -> bool:
 
 def find_label_column(task: Task) -> str | None:
     """Return the column with a task's class or its only number, or None if it predicts something else."""
-    if task.kind == "regression" and len(task.labels) == 1:
+    if task.kind in ("regression", "survival") and len(task.labels) == 1:
         return task.labels[0]
     return task.label_column if task.kind == "classification" else None
 
@@ -76,6 +77,8 @@ def propose_from_counterpart(request: TaskRequest, tables: Tables, choice: Model
     if not is_generated(file):  # any other file may be a script, which must not run
         return None
     task = get_task_lazily(str(file), request.say)
+    if task.kind == "survival":
+        raise UsageError(f"task {task.name} has a time to an event, which only a regression learns: expected that task")
     text = TaskFile(file.read_bytes())
     columns = columns_of(task)
     label = find_label_column(task)

@@ -32,6 +32,7 @@ from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.tables.cells import clip_to_float32, is_within
 from edgetrain.inputs.tables.clocks import IS_CLOCK, has_clock_name, is_clock
 from edgetrain.inputs.tables.columns import Columns, Date, Number
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
 from edgetrain.inputs.tables.persons import Persons, person_keys
@@ -83,7 +84,8 @@ def make_form(task: Task, options: TableOptions) -> Form:
     elif task.kind == "multilabel":
         own = task.input_spec.label_column
     label = options.label_column or own
-    form = Form.create(task.name, task.kind, task.labels, label, columns_of(task), task.output_heads)
+    event = _choose_event(task, options)
+    form = Form.create(task.name, task.kind, task.labels, label, columns_of(task), task.output_heads, event)
     named = sorted(map(plain, options.label_columns))
     if named and named not in (sorted(map(plain, form.learned)), sorted(map(plain, form.label_columns))):
         advice = f". {advise_generating(task)}" if options.owner is None else ""
@@ -92,6 +94,17 @@ def make_form(task: Task, options: TableOptions) -> Form:
             f"{listed(form.label_columns)}: expected the same, or none{advice}"
         )
     return form
+
+
+def _choose_event(task: Task, options: TableOptions) -> EventColumn | None:
+    """Return the task's column of events, or the one that the options name in its place."""
+    own = EventColumn.find(task.input_spec)
+    if options.event_column is None or (own is not None and plain(own.name) == plain(options.event_column)):
+        return own
+    if own is None:
+        advice = f". {advise_generating(task)}" if options.owner is None else ""
+        raise UsageError(f"{option('event_column')} is for survival, and task {task.name} has no events{advice}")
+    return EventColumn.parse(options.event_column)
 
 
 class TableEncoder:

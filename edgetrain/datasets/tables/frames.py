@@ -153,13 +153,14 @@ def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:
     return array.ravel().astype(np.float64 if array.dtype.kind in "fiu" else object)
 
 
-def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
+def join_columns(where: str, part: Sequence[Any], label: str, event: str | None = None) -> Any:
     """Return `(x, y)` or `(x, y, sample_weight)` as one DataFrame or dict of columns.
 
     Args:
         where: names the data in messages.
         part: the pair or the triple.
         label: the name of the column that `y` becomes.
+        event: for survival, the name of a second one. `y` then has a time and an event for each row.
 
     Raises:
         DataFileInvalid: they are not rows with one label each.
@@ -172,14 +173,31 @@ def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
         x = name_by_position(x.T)
     rows = len(x if is_frame(x) else next(iter(x.values()), ()))
     added = {}
+    if event is not None:
+        others[:1] = _split_times(where, others[0], label, event)
     # `others` is shorter if there are no weights.
-    for name, values in zip((label, SAMPLE_WEIGHT), others, strict=False):
+    for name, values in zip(filter(None, (label, event, SAMPLE_WEIGHT)), others, strict=False):
         if name in list_column_names(x):
             raise DataFileInvalid(f"{where}: x has the column {name!r}, too: expected it only next to x")
         if (column := convert_labels(where, values)).shape not in ((rows,), (rows, 1)):
             raise DataFileInvalid(f"{where}: {name} has the shape {list(column.shape)}: a table needs [{rows}]")
         added[name] = column.ravel()
     return x.assign(**added) if is_frame(x) else {**x, **added}
+
+
+def _split_times(where: str, y: Any, label: str, event: str) -> tuple[Any, Any]:
+    """Return the times and the events of two columns: by their names, as scikit-survival has them, or in this order."""
+    if is_frame(y) and {label, event} <= {*y.columns}:
+        return y[label], y[event]
+    if is_frame(y) and y.shape[1] == 2:
+        return y.iloc[:, 0], y.iloc[:, 1]
+    y = convert_to_array(f"{where}: y", y)
+    if len(fields := y.dtype.names or ()) == 2:
+        first, second = (y[name] for name in fields)
+        return (second, first) if first.dtype == bool else (first, second)
+    if y.shape[1:] != (2,):
+        raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected a time and an event for each row")
+    return y[:, 0], y[:, 1]
 
 
 def split_frame(where: str, frame: Any, label_column: str | Sequence[str]) -> tuple[Any, Any]:

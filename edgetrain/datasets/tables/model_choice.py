@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from edgetrain.contracts.learners import NETWORK, Regression, Trees
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.tasks.files.model_file import MODEL
 
 #: Trees send a sum for each class and bin, so more classes make them slow, and several hundred overfill an update.
@@ -20,6 +21,8 @@ class ModelChoice(NamedTuple):
 
     name: str
     reason: str
+    #: For Cox's regression: the column of events.
+    event: EventColumn | None = None
 
     @property
     def has_trees(self) -> bool:

@@ -33,12 +33,20 @@ from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.counterparts import propose_from_counterpart
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.model_choice import MAX_TREE_CLASSES, ModelChoice, check_trees, choose_model
-from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
+from edgetrain.datasets.tables.public_columns import (
+    Bounds,
+    PublicValues,
+    derive_survey,
+    describe_tables,
+    with_statistics,
+)
 from edgetrain.datasets.tables.regressions import COUNTS, check_learn, survey_for_model
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, explain_unseen_labels, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
+from edgetrain.datasets.tables.survival import check_event_role, check_survival_options, choose_cox, survey_events
 from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.tasks.base import Task
 
 LOOKS_LIKE_LOG: Final = (
@@ -62,6 +70,10 @@ def propose_task(request: TaskRequest) -> Proposal:
         has_text=bool(options.text_column),
         network_reason=request.network_reason,
     )
+    if options.event_column is not None:
+        check_survival_options(options, request.model)
+        tables, choice = survey_events(request, tables, reads_values=public is None or request.sample is not None)
+        public = public and _assume_time_bounds(public, options)
     has_trees = choice.has_trees
     if request.sample is not None:
         return _propose_from_sample(request, tables, choice)
@@ -101,7 +113,9 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
         return instead
     # The second sentence, on the label's content, is replaced by one for samples.
     label, content, *others = explain_settings(survey, can_learn=True, can_keep=True)
-    if survey.tags or survey.label_columns:
+    if survey.event is not None:
+        contents = [content]
+    elif survey.tags or survey.label_columns:
         contents = [content, *explain_unseen_labels(survey, request.classes)]
     else:
         contents = [explain_label(survey, request.classes, is_scaled=is_network)]
@@ -147,12 +161,23 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
             "Or give --sample with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
-    survey = derive_survey(public, labels, missing=missing, has_tags=options.learn == "tags")
     choice = choose_model(model, is_public=True)
+    if options.event_column is not None:
+        check_survival_options(options, model)
+        choice = choose_cox(event := EventColumn.parse(options.event_column))
+        check_event_role(event, options)
+        public = _assume_time_bounds(public, options)
+    survey = derive_survey(public, labels, missing=missing, has_tags=options.learn == "tags")
     survey = _adapt_public_survey(survey, options, choice)
     check_trees(survey, choice)
     origin = TaskOrigin(kind="public", given=public.checksum)
     return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [choice.reason])
+
+
+def _assume_time_bounds(public: PublicValues, options: DataOptions) -> PublicValues:
+    """Return public values that describe the label as a number. Cox's model uses only the order of its times."""
+    name = str(options.first_label_column).strip()
+    return public if public.find_bounds(name) else replace(public, bounds={**public.bounds, name: Bounds(0, 1)})
 
 
 def _adapt_public_survey(survey: TableSurvey, options: DataOptions, choice: ModelChoice) -> TableSurvey:

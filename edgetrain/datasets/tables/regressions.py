@@ -12,6 +12,7 @@ from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.tables.label_survey import Learned
 from edgetrain.datasets.tables.model_choice import ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.datasets.tables.survival import adapt_to_survival
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import Columns, Text
@@ -39,6 +40,8 @@ def survey_for_model(
     Raises:
         UsageError: `learn`, the value of `--learn`, or the table does not suit the model.
     """
+    if choice.event is not None:
+        return adapt_to_regression(adapt_to_survival(survey_as("numbers"), choice.event), Regression())
     if learn == COUNTS and not choice.is_regression:
         raise UsageError(
             f"--learn {COUNTS} is for Poisson's regression: expected --model regression, or --learn numbers"

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from itertools import groupby, islice
 from pathlib import Path
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar, Final, cast
 
 import numpy as np
 
@@ -39,7 +39,7 @@ from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids, divide_rows
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
-from edgetrain.datasets.tables.contradictions import check_columns, check_label_column
+from edgetrain.datasets.tables.contradictions import check_columns, check_event_column, check_label_column
 from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
 from edgetrain.datasets.tables.files import Tables
@@ -53,6 +53,11 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import describe_unknown_categories
 from edgetrain.inputs.tables.warehouses import read_stored_table
 from edgetrain.tasks.base import Task
+
+ARTIFICIAL_STRATA: Final = (
+    "Each of the made-up clients has its own baseline hazard, so the result differs a little from Cox's model of the "
+    "whole table. For that one, leave out --clients"
+)
 
 
 @dataclass
@@ -125,6 +130,9 @@ class TableSource(ClientSource):
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
                 check_label_column(task, table, options.label_column)
+        if options.owner is None and options.event_column is not None and self._form.event is not None:
+            for _, table in islice(tables.read(self.reading, Remarks()), 1):
+                check_event_column(task, table, self._form.event)
         self.weighted = self._encoder.is_weighted
 
     @property
@@ -154,6 +162,8 @@ class TableSource(ClientSource):
             description["quick_draws"] = True
         if self._hold_out.last:
             description["order"] = "time"  # imports in the order of the files have another id
+        if self._form.event is not None:
+            description |= {"label_column": self._form.learned[0], "event_column": asdict(self._form.event)}
         if len(self._form.learned) == 1:
             description["label_column"] = self._form.learned[0]
         if self._encoder.has_examples and not self._form.columns:
@@ -309,7 +319,9 @@ class TableSource(ClientSource):
         labels = pooled.examples[1]
         # Given the total, the choice of sides does not depend on how the rows are divided among the clients.
         findings.sides.pooled = len(labels)
-        if self._task.kind != "regression":
+        if self._task.kind == "survival" and clients > 1:
+            findings.remarks.state(ARTIFICIAL_STRATA)
+        if self._task.kind not in ("regression", "survival"):
             labels = labels.astype(np.int64)
         ids = pooled.sources if findings.sources.has_ids else None
         divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out, ids)

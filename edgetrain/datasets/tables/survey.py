@@ -44,6 +44,7 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.cells import clip_to_float32, distinct, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.survey import (
@@ -130,6 +131,8 @@ class TableSurvey:
     mostly_empty: tuple[str, ...] = ()
     #: The settings of the task's regression, if that is its model.
     regression: Regression | None = None
+    #: For survival, the column of events. The label has the times.
+    event: EventColumn | None = None
 
     @property
     def label_names(self) -> tuple[str, ...]:

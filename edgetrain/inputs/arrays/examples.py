@@ -97,9 +97,25 @@ def checked_examples(
     values = checked_inputs(where, x, shape, x_range)
     if kind == "multilabel":
         return values, several_labels(where, y, labels)
+    if kind == "survival":
+        return values, _signed_times(where, y, labels)
     if kind == "regression":
         return values, numbers(where, y, labels, steps)
     return values, classes_of_steps(where, y, labels, steps) if steps else _classes(where, y, labels)
+
+
+def _signed_times(where: str, y: Array, labels: Sequence[str]) -> Array:
+    """Return the signed times [n, 1] of a time and an event for each sample, or those that a reader has made."""
+    if y.shape[1:] == (1,):
+        return numbers(where, y, labels)
+    if y.shape[1:] != (2,):
+        raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected a time and an event for each sample")
+    times, events = numbers(where, y, (*labels, "event")).T
+    for sample in np.flatnonzero((times < 0) | ~np.isin(events, (0, 1)))[:1]:
+        raise DataFileInvalid(
+            f"{where}, sample {sample}: y is {y[sample].tolist()}: expected a time from 0, and 1 or 0"
+        )
+    return np.copysign(times, events - np.float32(0.5))[:, None]
 
 
 def checked_inputs(

@@ -23,6 +23,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, Kind, TaskSpec
 from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.events import EventColumn, with_signed_times
 from edgetrain.inputs.tables.head_labels import extract_head_labels
 from edgetrain.inputs.tables.labels import label_remedy, skip_new_classes, with_classes, with_numbers, with_tags
 from edgetrain.inputs.tables.reading import Reading
@@ -41,6 +42,7 @@ class Form:
         learned: the names of the columns that have the labels.
         columns: the encoding of the inputs, or None if the task does not describe them.
         heads: the model's outputs, if it has several.
+        event: for survival, the column of events. `learned` has that of the times, and then this one.
     """
 
     kind: Kind
@@ -48,6 +50,7 @@ class Form:
     learned: tuple[str, ...]
     columns: Columns | None
     heads: tuple[Head, ...] = ()
+    event: EventColumn | None = None
 
     @classmethod
     def create(
@@ -58,6 +61,7 @@ class Form:
         label_column: str | None,
         columns: Columns | None,
         heads: tuple[Head, ...] = (),
+        event: EventColumn | None = None,
     ) -> Self:
         """Return the form of the task named `task`.
 
@@ -67,7 +71,8 @@ class Form:
         Raises:
             UsageError: the task predicts several columns, and `label_column` is given, too.
         """
-        form = cls(kind, labels, labels if label_column is None else (label_column,), columns, heads)
+        learned = labels if label_column is None else (label_column,)
+        form = cls(kind, labels, learned if event is None else (*learned, event.name), columns, heads, event)
         if kind != "classification" and len(labels) > 1 and label_column is not None and not form.has_tags:
             names = [head.name for head in heads] or labels
             raise UsageError(
@@ -102,7 +107,8 @@ class Form:
         columns = Columns.of_json(spec.input_spec.columns)
         # Without a label column, `create` takes the labels' own names as those of their columns.
         label = spec.input_spec.label_column or ("label" if spec.kind == "classification" else None)
-        return cls.create(spec.task, spec.kind, spec.labels, label, columns, spec.heads), columns
+        event = EventColumn.find(spec.input_spec)
+        return cls.create(spec.task, spec.kind, spec.labels, label, columns, spec.heads, event), columns
 
     def adapt_reading(self, given: Reading) -> Reading:
         """Return the user's options `given`, with what this form expects in a file.
@@ -149,6 +155,9 @@ class Form:
         """
         if self.heads:
             table, y, places = extract_head_labels(table, self.heads, self.labels)
+        elif self.event is not None:
+            places = [table.place(self.learned[0], label_remedy()), self.event.locate(table)]
+            table, y = with_signed_times(table, places[0], self.event)
         else:
             # `remedy` says in the error for a missing column what was expected.
             remedy = label_remedy() if len(self.learned) == 1 else "one for each label"

@@ -37,7 +37,7 @@ CSV: Final = FileFormat(
     # table is written, such as its encoding.
     options=(
         *(*TEST_OPTIONS, "test_last", "public_test", "clients", "alpha", "client_column", *READING),
-        *("label_column", "learn", "ignore_column", "keep_column", "text_column"),
+        *("label_column", "event_column", "learn", "ignore_column", "keep_column", "text_column"),
         *("classes", "bounds", "categories", "statistics_epsilon"),
     ),
     # The settings that the policy of a site or a device may have for tables.

@@ -27,7 +27,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.common.text.warning_label import WARNING
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment, ClassCounts
-from edgetrain.contracts.metrics import ACCURACIES, RMSE, is_score, main_metric, noise_words
+from edgetrain.contracts.metrics import ACCURACIES, CONCORDANCE, RMSE, is_score, main_metric, noise_words
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.chance import scale_deviation
@@ -44,6 +44,9 @@ ROUNDING: Final = 1e-9
 #: With at least this many independent test examples, a model of numbers is poor if its confidence interval includes
 #: the constant answer's error.
 MANY_EXAMPLES: Final = 500
+#: The same for a survival model, with this many test examples that have the event.
+MANY_EVENTS: Final = 100
+NO_PAIRS: Final = "Too few of them have the event to compare any pair: test on more examples."
 FORECAST: Final = (
     "If the rows are readings over time, forecast them from their past: use a new task name and, "
     "for example, `--ahead 1h`."
@@ -140,6 +143,8 @@ def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -
 
 def _describe_examples(found: AnswerResults) -> str:
     examples = counted(found.examples, "weighted test example" if found.is_weighted else "test example")
+    if found.events:
+        examples += f" with {counted(found.events, 'event')}"
     return examples + TESTED_BY[found.tested_by] + describe_sources(found)
 
 
@@ -174,6 +179,8 @@ def _judge_results(
         )
     # The comparison uses the task's own score if the constant answer's is known, and otherwise a standard one.
     judged_metric = next((one for one in (name, *STANDARD) if one in found.baseline), None)
+    if judged_metric is None and found.events is not None:
+        return Verdict(is_poor=False, summary=f"It was measured on {examples}. {NO_PAIRS}")
     if judged_metric is None:
         unknown = PRIVATE if is_private else _explain_missing_counts(found)
         return _judge_by_r2(metrics, f"{result}.", unknown, remedy, subject)
@@ -181,6 +188,8 @@ def _judge_results(
         format_metric(judged_metric, scores[judged_metric]) for scores in (found.scores, found.baseline)
     )
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
+    if judged_metric == CONCORDANCE:
+        answer = "chance"
     if judged_metric != name or value is None:
         result += f", and its {name_metric(judged_metric)} is {model_score}{_describe_interval(found, judged_metric)}"
     # `worsening` is negative if the model is better than the constant answer.
@@ -195,7 +204,7 @@ def _judge_results(
     # only mentions it.
     sources = found.sources or found.clients
     independent = min(filter(None, (sources, found.effective_examples)), default=found.examples)
-    has_many_numbers = bool(found.numbers) and independent >= MANY_EXAMPLES
+    has_many_numbers = (bool(found.numbers) and independent >= MANY_EXAMPLES) or (found.events or 0) >= MANY_EVENTS
     scores = found.scores if value is None else {name: value, **found.scores}
     naive = compare_with_naive(scores, found)
 
@@ -215,7 +224,8 @@ def _judge_results(
 
     result += f"; {answer} gives {constant_score}"
     if is_in_doubt and not has_many_numbers:
-        result += f", which so few {name_source(found) if sources else 'example'}s cannot rule out"
+        noun = name_source(found) if sources else "example"
+        result += f", which so few {'event' if found.events else noun}s cannot rule out"
     if naive is not None:
         result += f", and {naive.describe(judged_metric)}"
     return Verdict(
@@ -304,6 +314,8 @@ def _explain_missing_counts(found: AnswerResults) -> str:
 
 def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparison | None) -> str:
     """Return the advice for a model with a warning. The most specific cause that applies comes first."""
+    if found.events is not None:
+        return "Check that the event's values are read as you mean them, and add rows or more telling columns."
     if found.untrained:
         return (
             f"Add training examples of {listed(found.untrained)}, or check the spelling: "

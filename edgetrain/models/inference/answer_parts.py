@@ -82,8 +82,8 @@ def list_answer_parts(spec: TaskSpec, model: FrozenModel) -> list[AnswerPart]:
     count = model.count_numbers(output)
     # Unnamed classes or numbers are called by their positions.
     labels = interface.labels or tuple(map(str, range(count // math.prod(interface.steps))))
-    are_logits = output == LOGITS and spec.kind != "regression"
-    return [AnswerPart("", spec.kind, labels, interface.steps, spec.thresholds, 0, count, are_logits)]
+    are_logits = output == LOGITS and interface.kind != "regression"
+    return [AnswerPart("", spec.served_kind, labels, interface.steps, spec.thresholds, 0, count, are_logits)]
 
 
 def name_outputs(parts: Sequence[AnswerPart], inputs: Collection[str]) -> dict[str, str]:

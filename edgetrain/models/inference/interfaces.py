@@ -20,6 +20,7 @@ from edgetrain.contracts import DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import IGNORED, column_entries
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import InputColumn, ModelInterface, OnnxSpec
+from edgetrain.contracts.tasks import HAZARD_RATIO
 from edgetrain.errors import DataInvalid
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.declarations import (
@@ -52,10 +53,12 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
     settings = declared or kind.settings()
     # Predicted numbers without names are called by their positions.
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
+    if spec.kind == "survival":
+        labels = (HAZARD_RATIO,)
     return ModelInterface(
         task=spec.task,
         title=spec.title,
-        kind=spec.kind,
+        kind=spec.served_kind,
         labels=labels,
         takes=kind.takes,
         shape=spec.x.shape,

@@ -47,4 +47,5 @@ CHECKS: Final[Mapping[Kind, Callable[[str, Array, int], None]]] = {
     "multilabel": check_flags,
     "regression": check_numbers,
     "detection": check_objects,
+    "survival": check_numbers,
 }

@@ -24,6 +24,7 @@ from edgetrain.datasets.tables.counterparts import find_label_column, is_generat
 from edgetrain.datasets.tables.frames import is_frame, is_named, is_series, join_columns
 from edgetrain.inputs.declarations import find_declared_kind
 from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.positions import are_positions
 from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, is_one_table, is_pair, name_parts
 from edgetrain.sdk.arguments.data_options import check_frame_options
@@ -65,7 +66,8 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
     if not parts or (given.label_columns and is_model(given.task)):
         return None
     if all(map(is_pair, parts.values())) and (label := name_pair_labels(given, [*parts.values()])):
-        return {name: join_columns(name, part, label) for name, part in parts.items()}
+        event = name_pair_events(given)
+        return {name: join_columns(name, part, label, event) for name, part in parts.items()}
     if not all(map(is_frame, parts.values())):
         return None
     # `ARRAY_OPTIONS` are the options that work without the reader of tables.
@@ -104,6 +106,15 @@ def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None
     return None
 
 
+def name_pair_events(given: Given) -> str | None:
+    """Return the name of the column of events if the call is for survival, and otherwise None."""
+    if given.options.event_column is not None:
+        return EventColumn.parse(given.options.event_column).name
+    if is_new_task(given.task) or is_model(given.task):
+        return None
+    return resolve_task(given, None).input_spec.event_column
+
+
 def resolve_frame_options(given: Given) -> DataOptions:
     """Return the options for DataFrames of raw rows, with their defaults.
 
@@ -121,8 +132,9 @@ def resolve_frame_options(given: Given) -> DataOptions:
     if options.clients is not None:
         return options
     # A single table in which no column names the clients is divided among the default number of artificial ones.
+    # Cox's model compares only the rows of the same client, so its table stays whole.
     if is_one_table(given.data) and options.client_column is None and not _is_one_series(given):
-        return replace(options, clients=CLIENTS)
+        return replace(options, clients=CLIENTS if name_pair_events(given) is None else 1)
     # `alpha` controls that division, so it has no meaning otherwise. `refuse` raises only if it is set.
     refuse(given, ("alpha",), "data that are divided among clients already")
     return options

@@ -21,7 +21,7 @@ from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import UsageError
 from edgetrain.sdk.arguments.arrays import convert_to_pair
 from edgetrain.sdk.arguments.given import Given
-from edgetrain.sdk.arguments.tables import name_pair_labels, reads_tables
+from edgetrain.sdk.arguments.tables import name_pair_events, name_pair_labels, reads_tables
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.partition import Split
 
@@ -56,7 +56,8 @@ def add_test_set(
         # For trees, `x` may have raw rows. `label` is then a column name for `y`, and the pair is read as one table.
         # Any other pair is converted by `Inputs`, with the columns of the clients' tables.
         if label := name_pair_labels(replace(given, task=task), [(x, y)]):
-            table = data.read_frame("test", join_columns("test", (x, y, *weights), label))
+            event = name_pair_events(replace(given, task=task))
+            table = data.read_frame("test", join_columns("test", (x, y, *weights), label, event))
             return data.add_test_table(table)
         inputs = Inputs(task, columns=data.inputs.columns)
     elif isinstance(data, ArraySource) and data.columns:

@@ -27,7 +27,7 @@ def derive_encoding(task: Task, labels: tuple[str, ...] = ()) -> Encoding:
     input on which stored examples depend, such as the hop between a log's windows.
     """
     # Classification and detection have no `kind` here: `count_labels` tells them apart by the type of their labels.
-    kind = task.kind if task.kind in ("multilabel", "regression") else None
+    kind = task.kind if task.kind in ("multilabel", "regression", "survival") else None
     return Encoding(
         version=ENCODING,
         labels=labels or task.labels,
@@ -49,9 +49,9 @@ def count_labels(y: npt.NDArray[Any], encoding: Encoding) -> Counts:
     """Count the examples of each label; for sequences the steps, for a detector the objects.
 
     `y` has class numbers [examples] or [examples, steps], flags [examples, labels] for a multilabel task, or a
-    detector's floats [examples, objects, 6]. A negative class marks padding. Regression has no counts.
+    detector's floats [examples, objects, 6]. A negative class marks padding. Numbers and times have no counts.
     """
-    if encoding.kind == "regression":
+    if encoding.kind in ("regression", "survival"):
         return np.zeros(0, np.int64)
     if encoding.kind == "multilabel":
         return np.asarray(y.sum(0), np.int64)

@@ -63,6 +63,7 @@ class DataMethods:
         input_kind: "InputSettings | None" = None,
         program_batch: int | None = None,
         label_column: str | Sequence[str] | None = None,
+        event_column: str | None = None,
         client_column: str | None = None,
         text_column: Sequence[str] | str | None = None,
         window: str | None = None,
@@ -98,6 +99,7 @@ class DataMethods:
             input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
             program_batch: How many examples a Keras model computes at once.
             label_column: A table's column with the labels.
+            event_column: For survival: the column that says whether the label's time has ended with the event.
             client_column: A table's column with the client of each row.
             text_column: For a new task: a table's columns of free text.
             window: For a new task from logs or sound: the length of an example.

@@ -181,6 +181,7 @@ def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) ->
     for other in others if own.kind in ("classification", "detection") else ():
         labels += match_names(labels, other.labels).added
     own = own.with_input(label_column=first.input_spec.label_column or own.input_spec.label_column)
+    own = own.with_input(event_column=first.input_spec.event_column, event_codes=first.input_spec.event_codes)
     # `own_metrics` are functions of a task. If either version has some, the measured one keeps its list of metrics.
     metrics = own.metrics if own.own_metrics or first.own_metrics else first.metrics
     return own.model_copy(update={"labels": labels, "y": first.y, "metrics": metrics})

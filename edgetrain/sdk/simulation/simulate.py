@@ -53,6 +53,7 @@ def simulate(
     input_kind: InputSettings | None = None,
     program_batch: int | None = None,
     label_column: str | Sequence[str] | None = None,
+    event_column: str | None = None,
     client_column: str | None = None,
     text_column: Sequence[str] | str | None = None,
     window: str | None = None,
@@ -103,6 +104,8 @@ def simulate(
         program_batch: How many examples a Keras model computes at once. Default: 20.
             With `BatchNormalization`, set it to `batch_size`.
         label_column: A table's column with the labels, or several. Default: `label`.
+        event_column: For survival: the column that says whether the label's time has ended with the event.
+            `y` in `(x, y)` then has a time and an event for each row.
         client_column: A table's column with the client of each row.
         text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
         window: For a new task from logs or sound: the length of an example, such as `"2.56s"` or `"30rows"`.

@@ -25,7 +25,7 @@ from typing import Any, Final
 from edgetrain.common.text.python_sources import content_of, digest_of, read_sources
 from edgetrain.common.text.source_lines import line_of
 from edgetrain.contracts import ClientSettings, TaskOrigin, TensorSpec
-from edgetrain.contracts.learners import LearnerSettings, Standalone
+from edgetrain.contracts.learners import LearnerSettings, Regression, Standalone
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
 from edgetrain.ids import ID_PATTERN
 from edgetrain.inputs import Images
@@ -280,6 +280,30 @@ def _record_input_kind(task: type[Task], where: str) -> None:
         task.input_spec = task.input_spec.changed(label_column=task.label_column)
 
 
+def _record_events(task: type[Task], where: str) -> None:
+    """Add a survival task's column of events to its `input_spec`, or raise `TaskInvalid` if the task cannot have it."""
+    if task.kind != "survival":
+        if task.event_column is not None and issubclass(task, LearnerTask):
+            raise TaskInvalid(f'{where}: event_column is for a time to an event: expected kind = "survival", too')
+        return
+    if not isinstance(task.learner, Regression):
+        raise TaskInvalid(
+            f"{where}: trees, networks and trainers cannot learn a time to an event: "
+            'expected learner = Regression() for kind = "survival"'
+        )
+    if not isinstance(task.event_column, str) or len(task.labels) != 1 or task.event_column in task.labels:
+        raise TaskInvalid(
+            f'{where}: kind is "survival": expected the column of times and that of events, '
+            'as in labels = ("days",) and event_column = "death"'
+        )
+    codes = task.event_codes
+    if codes is not None:
+        if not (isinstance(codes, Mapping) and {*codes.values()} in ({True}, {True, False})):
+            raise TaskInvalid(f'{where}: event_codes is {codes!r}: expected a dict such as {{"2": True, "1": False}}')
+        codes = {str(value): bool(is_event) for value, is_event in codes.items()}
+    task.input_spec = task.input_spec.changed(event_column=task.event_column, event_codes=codes)
+
+
 def _check_and_create(task_class: type[Task], where: str) -> Task:
     """Check a task's class, complete its `input_spec`, and return an instance.
 
@@ -320,6 +344,7 @@ def _check_and_create(task_class: type[Task], where: str) -> Task:
         if has_tags or (task_class.kind == "classification" and task_class.label_column != Task.label_column):
             task_class.input_spec = task_class.input_spec.changed(label_column=task_class.label_column)
     _record_input_kind(task_class, where)
+    _record_events(task_class, where)
     complaint = complaint_about(task_class)
     if complaint is not None:
         named = subject_of(task_class) if of_class(task_class) else ""  # a short file has no class that could be named

@@ -51,7 +51,7 @@ MODEL: Final = "model"
 TAKEN: Final = (
     *("name", "title", "labels", "client", "preprocessing", "x_range", "label_column", "input_kind"),
     *("kind", "loss", "metrics", "program_batch", "run_defaults", "training_defaults", "class_weight", "task_origin"),
-    *("average_boxes", "class_thresholds"),
+    *("average_boxes", "class_thresholds", "event_column", "event_codes"),
 )
 #: Further ones, whose names are also usual for other things, with the type that they need to have.
 TAKEN_IF: Final = (

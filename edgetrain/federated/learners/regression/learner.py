@@ -73,7 +73,7 @@ class RegressionLearner(ForestLearner):
         return Fit.read(model, *self._sizes)
 
     def infer(self, model: Model, x: Float32, cache: dict[str, Array] | None = None) -> Float32:  # noqa: ARG002
-        """Return [examples, labels]: a logit for each class, the number, or the logarithm of the hazard ratio."""
+        """Return [examples, labels]: a logit for each class, the number, or the hazard ratio."""
         scores = np.zeros((len(x), self.objective.outputs))
         if (linear := self.read_forest(model).linear) is not None:
             linear.add_scores(encode_features(self.features, x), scores)

@@ -72,8 +72,9 @@ class Objective:
         self.has_classes = spec.kind == "classification"
         self.has_numbers = spec.kind in ("regression", "survival")
         self.non_negative = spec.non_negative
-        #: Whether the answer is e to the power of the score, as in Poisson's regression.
-        self.is_exponential = spec.learner is not None and bool(spec.learner.settings.get("counts"))
+        #: Whether the answer is e to the power of the score, as in Poisson's regression and in Cox's.
+        has_counts = spec.learner is not None and bool(spec.learner.settings.get("counts"))
+        self.is_exponential = has_counts or spec.kind == "survival"
         #: The number of classes, or else of an example's labels. `outputs` is the number of its scores.
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2

@@ -24,7 +24,7 @@ from edgetrain.contracts import METRICS, SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, 
 from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResult
 from edgetrain.contracts.columns import has_dates
 from edgetrain.contracts.heads import are_alike
-from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE, main_metric
+from edgetrain.contracts.metrics import ACCURACIES, CONCORDANCE, MAE, RMSE, main_metric
 from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.contracts.results import add_caveats
 from edgetrain.inputs.declarations import is_forecast
@@ -32,6 +32,7 @@ from edgetrain.limits import NEVER_LOGIT
 from edgetrain.models.runtime.metrics.answer_rows import AnswerRows, find_sources, list_rows
 from edgetrain.models.runtime.metrics.calibration import find_miscalibration
 from edgetrain.models.runtime.metrics.class_results import assess_classes
+from edgetrain.models.runtime.metrics.concordance import assess_pairs, sum_pairs
 from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.number_results import assess_numbers, make_timeline
@@ -184,6 +185,8 @@ def _assess_model(
         }
         return with_head_results(whole, by_head)
     rows = list_rows(labels, answers, counted, beside, find_sources(spec, len(labels), beside, clients, owners))
+    if spec.kind == "survival":
+        return _assess_survival(assess_metrics(spec, metrics, len(labels), clients, beside), rows, owners)
     has_steps = counted is not None or answers.ndim > 2
     assess = assess_numbers if spec.kind == "regression" else assess_classes
     found = assess_metrics(spec, metrics, len(labels))
@@ -206,6 +209,18 @@ def _assess_model(
         return found.model_copy(update={"clients": found.sources})
     found = found.model_copy(update={"are_periods": is_forecast(spec)})
     return cover_file_clients(found, spec, rows, beside[FILE_CLIENTS]) if FILE_CLIENTS in beside else found
+
+
+def _assess_survival(known: Assessment, rows: AnswerRows, owners: Sequence[str]) -> Assessment:
+    """Add the concordance of all pairs of rows, and that of the pairs within each client."""
+    found = assess_pairs(known, sum_pairs(rows.labels, rows.answers, rows.weights, rows.sources))
+    names, codes = np.unique(np.asarray(owners, str), return_inverse=True)
+    results = []
+    for name, own in zip(names.tolist(), np.split(np.argsort(codes), np.bincount(codes).cumsum()), strict=False):
+        sums = sum_pairs(rows.labels[own], rows.answers[own], None if rows.weights is None else rows.weights[own])
+        if name and sums.weight:
+            results.append(ClientResult(client=name, examples=len(own), value=sums.concordance))
+    return found.with_client_results(rank_clients(CONCORDANCE, results))
 
 
 def note_unweighted(found: Assessment, spec: TaskSpec, metrics: Mapping[str, float]) -> Assessment:

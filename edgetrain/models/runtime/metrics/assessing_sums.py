@@ -18,11 +18,18 @@ from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.heads import Head
 from edgetrain.models.runtime.metrics.calibration import find_shifted_class
 from edgetrain.models.runtime.metrics.class_results import assess_counts
+from edgetrain.models.runtime.metrics.concordance import assess_pairs
 from edgetrain.models.runtime.metrics.head_tallies import select_head_sums
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.number_results import assess_errors
 from edgetrain.models.runtime.metrics.source_tallies import Worth
-from edgetrain.models.runtime.metrics.tally_parts import errors_in, list_rank_logits, read_naive_errors
+from edgetrain.models.runtime.metrics.tally_parts import (
+    PAIRS,
+    errors_in,
+    list_rank_logits,
+    read_naive_errors,
+    read_pairs,
+)
 from edgetrain.models.runtime.metrics.trades import BinnedScores, estimate_trades
 
 
@@ -58,6 +65,8 @@ def assess_totals(known: Assessment, spec: TaskSpec, totals: Totals, worth: Wort
 
 def _assess_parts(known: Assessment, spec: TaskSpec, totals: Totals, worth: Worth | None) -> Assessment:
     sums = totals.weighted
+    if PAIRS in sums:
+        return assess_pairs(known, read_pairs(sums[PAIRS]))
     if "naive" in sums:
         naive = read_naive_errors(name_naive_forecasts(spec), sums["naive"], totals.weight)
         known = known.model_copy(update={"naive": naive})

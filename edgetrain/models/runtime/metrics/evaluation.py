@@ -37,6 +37,7 @@ from edgetrain.models.detection.detections import Detection, detections_of
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.detection.thresholds import Thresholds, counts_of, thresholds_of
 from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.metrics.concordance import compute_cox_loss
 from edgetrain.models.runtime.metrics.heads import measure_heads
 from edgetrain.models.runtime.metrics.number_metrics import average_rows
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
@@ -298,6 +299,8 @@ def compute_loss(kind: Kind, loss: str, answers: Float32, labels: Array, weights
     """Return the mean loss, or None if only the program can compute it, or if the answers' `weights` are all 0."""
     if weights is not None and not weights.any():
         return None
+    if kind == "survival":
+        return compute_cox_loss(labels, answers, weights)
     if loss == "softmax_cross_entropy":
         return cross_entropy(
             answers.reshape(-1, answers.shape[-1]), labels.reshape(-1), None if weights is None else weights.ravel()

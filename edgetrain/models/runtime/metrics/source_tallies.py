@@ -5,7 +5,8 @@ and its right answers, or its absolute errors, and sends the sums of their squar
 add up over owners. No key of a source is among them.
 
 With fewer than `min_group` sources, such sums would show each one's result. The owner then sends only their number,
-and each counts as a single example. The same holds if the answers have no simple value, as for a detector.
+and each counts as a single example. The same holds if the answers have no simple value, as for a detector or for
+survival.
 
 An owner without sources and weights sends zeros, and its examples count as independent.
 
@@ -82,7 +83,7 @@ def tally_sources(spec: TaskSpec, sample: Sample | None, beside: Beside, example
     else:
         sources, numbers = (repeat_for_answers(one, sample.tested.answers)[sample.kept] for one in (sources, numbers))
         weights = np.ones(sources.size) if sample.weights is None else sample.weights.ravel()
-        is_scored = not spec.heads and len(np.unique(sources)) >= min_group
+        is_scored = not spec.heads and spec.kind != "survival" and len(np.unique(sources)) >= min_group
         rows = _Rows(sources.ravel(), numbers.ravel(), weights, _score_rows(sample) if is_scored else None)
     balanced = rows
     inequality = float(len(rows.weights))

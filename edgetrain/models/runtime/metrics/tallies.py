@@ -51,7 +51,7 @@ from edgetrain.common.client_results import rank_evaluations
 from edgetrain.common.intervals import estimate_share
 from edgetrain.contracts import SAMPLE_WEIGHT, SHORT_METRICS, SOURCES, ClientEvaluation, TaskSpec, trainers
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.metrics import CONSTANT_AP50, MAE, MSE, RMSE, metric_of
+from edgetrain.contracts.metrics import CONCORDANCE, CONSTANT_AP50, MAE, MSE, RMSE, metric_of
 from edgetrain.contracts.quality import Findings
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.findings import findings_of
@@ -75,9 +75,11 @@ from edgetrain.models.runtime.metrics.source_tallies import (
 )
 from edgetrain.models.runtime.metrics.tally_layout import EXAMPLES, ROWS, Layout, lay_out
 from edgetrain.models.runtime.metrics.tally_parts import (
+    PAIRS,
     Sample,
     class_counts_of,
     counted_mean,
+    read_pairs,
     recipe_of,
     score_counts_of,
 )
@@ -130,7 +132,7 @@ def tally_of(
         y: their labels by name, with any weights and sources. Examples with the weight 0 do not count.
         constant_box: whether a detector's tally has the counts for its baseline.
         detailed: whether it has the counts of each class, or the sums of each number.
-        min_group: the fewest sources whose results the supplement sums up.
+        min_group: the fewest sources whose results the supplement sums up, and with the event for any pair.
 
     Raises:
         DataInvalid: examples or weights do not match `program.spec`.
@@ -139,19 +141,23 @@ def tally_of(
     layout = lay_out(program.spec, constant_box, detailed)
     has_weights = SAMPLE_WEIGHT in y and program.spec.kind != "detection"
     if not has_weights and SOURCES not in y:
-        return _count_examples(program, weights, x, y, layout)
+        return _count_examples(program, weights, x, y, layout, min_group)
     if has_weights:
         is_counted = y[SAMPLE_WEIGHT].any(axis=tuple(range(1, y[SAMPLE_WEIGHT].ndim)))
         x = as_array(x)[is_counted]
         y = {name: values[is_counted] for name, values in y.items()}
     pieces = list[Tested]()
-    tally = _count_examples(program, weights, x, y, layout, pieces.append)
+    tally = _count_examples(program, weights, x, y, layout, min_group, pieces.append)
     weighted = _weigh(layout) if has_weights else None
     if not examples_of(tally):
         return np.pad(tally, (0, SOURCE_NUMBERS + (weighted.size if weighted else 0)))
     results = pieces[0] if len(pieces) == 1 else join_pieces(pieces)
     measure = None if isinstance(program, SelfTrainingProgram) else program.measure
-    sample = None if results is None else Sample(program.spec, results, measure, as_array(x), is_weighted=True)
+    sample = None
+    if results is not None:
+        sample = Sample(
+            program.spec, results, measure, as_array(x), is_weighted=True, sources=y.get(SOURCES), min_group=min_group
+        )
     with _refusing_overflow(program.spec):
         numbers = [tally, tally_sources(program.spec, sample, y, len(x), min_group)]
         if weighted is not None and sample is not None:
@@ -167,6 +173,7 @@ def _count_examples(
     x: Inputs,
     y: Mapping[str, Array],
     layout: Layout,
+    min_group: int,
     keep: Callable[[Tested], None] = lambda _: None,
 ) -> Tally:
     """Return a tally without a supplement. `keep` gets the model's answers, piece by piece."""
@@ -193,7 +200,10 @@ def _count_examples(
             if part.name in reported and rows:
                 tally[place] = counted_mean(reported[part.name], rows)
     elif (results := tested(program, weights, x, y)) is not None:
-        _count(tally, layout, Sample(program.spec, results, program.measure, as_array(x)))
+        sample = Sample(
+            program.spec, results, program.measure, as_array(x), sources=y.get(SOURCES), min_group=min_group
+        )
+        _count(tally, layout, sample)
         keep(results)
     tally[EXAMPLES] = examples if tally[ROWS] else 0
     return tally
@@ -299,9 +309,11 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
         # These parts have only counts. In others, the digits of a sum may be negative.
         if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
             return f"a count for {part.name} is negative"
+        if part.name == PAIRS and min(read_pairs(tally[place])) < 0:
+            return "a sum over its pairs is negative"
     for name, value in metrics_of(spec, tally, constant_box=constant_box).items():
         is_known = name not in (*spec.evaluated, *spec.own_metrics)  # a user's code may mean something else by a name
-        if is_known and metric_of(name).is_share and not -ROUNDING <= value <= 1 + ROUNDING:
+        if is_known and (metric_of(name).is_share or name == CONCORDANCE) and not -ROUNDING <= value <= 1 + ROUNDING:
             return f"its {name} is {value:g}"
     return None
 

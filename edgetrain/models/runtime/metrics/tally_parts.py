@@ -1,13 +1,14 @@
 """The parts of a tally: what a site counts for a metric, and how the metric follows from the sum over sites.
 
 A tally is a vector of whole numbers that clients can add up (`tallies.py`). `recipe_of` returns two things for a
-metric: the `Part` that each client counts, and the `Formula` that turns the part's sum into the metric. There are four
+metric: the `Part` that each client counts, and the `Formula` that turns the part's sum into the metric. There are five
 kinds of part:
 
 - a sum over the examples, for metrics that are means, such as the loss;
 - counts of right answers, examples and answers for each label, for precision, recall and the like;
 - sums of values and their products (*moments*), for R² and correlations;
-- histograms of scores, for AUC and average precision, which are therefore approximate.
+- histograms of scores, for AUC and average precision, which are therefore approximate;
+- sums over the pairs of a site's own rows, for a survival model's concordance.
 
 A sum of real numbers is stored in fixed point, as `WIDTH` digits of a *wide sum* (`federated/sums/wide_sums.py`), so
 that adding it is exact.
@@ -32,7 +33,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import NumberErrors
-from edgetrain.contracts.metrics import CONSTANT_AP50, MAE, RMSE
+from edgetrain.contracts.metrics import CONCORDANCE, CONSTANT_AP50, MAE, RMSE
 from edgetrain.federated.sums.wide_sums import (
     FRACTION,
     MAX_SUM,
@@ -46,6 +47,7 @@ from edgetrain.models.detection.baselines import best_constant, count_hits, grid
 from edgetrain.models.detection.scoring import Matches, matches_of
 from edgetrain.models.detection.thresholds import ScoreCounts
 from edgetrain.models.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
+from edgetrain.models.runtime.metrics.concordance import PairSums, sum_pairs
 from edgetrain.models.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
 from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers
@@ -74,6 +76,8 @@ OVERLAPS: Final = 10
 RECALLS: Final = np.linspace(0, 1, 101)
 #: The detections in a bin are taken to be spread evenly over this many scores.
 SCORES_IN_BIN: Final = 16
+#: The name of the part with a survival model's `PairSums`.
+PAIRS: Final = "pairs"
 #: A variance up to this counts as 0, because it may be only the rounding of the sums, which have `FRACTION` bits behind
 #: the point.
 NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
@@ -85,6 +89,7 @@ class Sample:
     `tested` has the labels, the answers and the mean loss. `measure` computes the metrics that a Keras task defines as
     functions. The inputs `x` give the *naive answers*, which need no model, such as a forecast's last reading.
     Rows with the sample weight 0 are left out too. The others count once, or by their weights if `is_weighted`.
+    Only the pairs of a survival model need each example's key in `sources`, and the owner's `min_group`.
     """
 
     def __init__(
@@ -95,7 +100,11 @@ class Sample:
         x: Array | None = None,
         *,
         is_weighted: bool = False,
+        sources: Array | None = None,
+        min_group: int = 1,
     ) -> None:
+        self.sources = sources
+        self.min_group = min_group
         self.x = x
         self._measure = measure
         self.tested = tested
@@ -221,6 +230,10 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         ),
         "micro_auc": (ranks, partial(_auc, 1)),
         "pr_auc": (ranks, _pr_auc),
+        CONCORDANCE: (
+            Part(PAIRS, _count_pairs, WIDTH * len(PairSums._fields), digits_from=0),
+            lambda sums, *_: read_pairs(sums).concordance,
+        ),
         "root_mean_squared_error": (_mean_part("mean_squared_error"), lambda *sums: float(np.sqrt(_mean(*sums)))),
     }
     # Each class has its number of objects, and for each overlap a histogram of right and one of wrong detections.
@@ -356,6 +369,21 @@ def _of_moments(metric: str, sums: Counts, rows: Rows, only_defined: bool) -> fl
                 float(2 * covariance / (true_variance + predicted_variance + e * e)) if true_variance else 0.0
             )
     return float(np.mean(values))
+
+
+# --- pairs of times -----------------------------------------------------------------------------------------------
+
+
+def _count_pairs(sample: Sample, _: int) -> Counts:
+    """Return the sums over a site's pairs, or zeros if so few sources have the event that they would show ranks."""
+    sources = None if sample.sources is None else sample.sources[sample.kept]
+    sums = sum_pairs(sample.labels, sample.answers, sample.weights, sources)
+    return encode_digits(map(Fraction, sums if sums.sources >= sample.min_group else PairSums()))
+
+
+def read_pairs(sums: Counts) -> PairSums:
+    """Return the sums of the part `PAIRS`."""
+    return PairSums(*map(float, decode_digits(sums)))
 
 
 # --- naive forecasts ----------------------------------------------------------------------------------------------

@@ -7,7 +7,8 @@ Evaluations call this with NumPy arrays (`evaluation.py`), and the compiler asks
 
 `labels` are the true values, and `answers` are the model's outputs. The task's `kind` says what they are: for
 `classification`, class numbers and logits; for `multilabel`, a 0 or 1 and a logit for each label; for `regression`,
-true and predicted numbers. *Class metrics*, such as accuracy, take an `Answers`, which has the labels and logits
+true and predicted numbers; for `survival`, signed times and hazard ratios (`concordance.py`).
+*Class metrics*, such as accuracy, take an `Answers`, which has the labels and logits
 together. *Number metrics*, such as the mean squared error, take two arrays [rows, n].
 """
 
@@ -20,7 +21,9 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SHORT_METRICS, Kind
+from edgetrain.contracts.metrics import CONCORDANCE
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS, Answers
+from edgetrain.models.runtime.metrics.concordance import CHANCE, sum_pairs
 from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE, average_rows
 
 #: The usual loss of each kind of task. `centres` is a detector's loss (`models/detection/centres.py`).
@@ -29,6 +32,7 @@ LOSS_OF_KIND: Final[dict[Kind, str]] = {
     "multilabel": "binary_crossentropy",
     "regression": "mean_squared_error",
     "detection": "centres",
+    "survival": "partial_likelihood",
 }
 
 
@@ -36,6 +40,8 @@ def can_measure(kind: Kind, metric: str) -> bool:
     """Return whether a Keras metric is defined for this kind of task."""
     # `SHORT_METRICS` maps short names to full ones, such as `acc` to `accuracy`.
     name = SHORT_METRICS.get(metric, metric)
+    if kind == "survival":
+        return name == CONCORDANCE
     return name in NUMBER_METRICS or (kind != "regression" and name in CLASS_METRICS)
 
 
@@ -65,6 +71,11 @@ def measured(
         weights: the weight of each answer, [examples, ...]. At least one is positive.
     """
     labels, answers, weights = drop_weightless(labels, answers, weights)
+    if kind == "survival":
+        value = sum_pairs(labels, answers, weights).concordance
+        if math.isnan(value):
+            return {} if only_defined else dict.fromkeys(metrics, CHANCE)
+        return dict.fromkeys(metrics, value)
     answered = None
     if kind != "regression":
         answered = replace(answers_of(kind, labels, answers, thresholds), only_defined=only_defined, weights=weights)
@@ -102,7 +113,7 @@ def accuracy_by_label(
     For a class it is the fraction of its examples that are classified correctly,
     for a label the fraction of examples for which it is correct.
     """
-    if kind == "regression":
+    if kind in ("regression", "survival"):
         return {}
     labels, answers, weights = drop_weightless(labels, answers, weights)
     answered = answers_of(kind, labels, answers, thresholds)
