@@ -42,6 +42,7 @@ from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.datasets.tables.contradictions import check_columns, check_event_column, check_label_column
 from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
+from edgetrain.datasets.tables.event_counts import EventCounts
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.row_ids import TableIds
 from edgetrain.datasets.tables.row_times import RowClocks, order_by_time
@@ -244,6 +245,7 @@ class TableSource(ClientSource):
         """Yield each table that has examples, with these."""
         self._counts = counts = SourceCounts()
         rare_words = defaultdict[str, Counter[str]](Counter)
+        events = None if self._form.event is None else EventCounts(self._form.event)
         for client, table in self._tables.read(self.reading, findings.remarks):
             # The encoding fills this set with the lines that have a category which the task lacks.
             unknown_lines = set[int]()
@@ -253,6 +255,8 @@ class TableSource(ClientSource):
             counts.unknown_categories += len(unknown_lines)
             if inputs is not None and encoded.examples is not None:
                 findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
+                if events is not None:
+                    events.add(encoded.table, encoded.examples[1])
                 times = self._read_times(encoded, encoded.examples, client, findings)
                 files = repeat_files(findings.files[-1:]) if findings.files else None
                 if files is not None and table.parts:
@@ -268,6 +272,8 @@ class TableSource(ClientSource):
                 counts.unknown_categories += sum(frequent.values())
                 findings.remarks.state(describe_unknown_categories(column, [*frequent]))
         note_other_classes(counts.other, findings.remarks)
+        if events is not None:
+            events.note(findings.remarks)
         if self.columns:
             findings.remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
 

@@ -214,7 +214,7 @@ def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
 
 def _refuse_training_option(field: str, why: str, remedy: str, run: Draft) -> str:
     """Return the message for a field that only gradient descent uses."""
-    if TREES.is_in(run):
+    if TREES.is_in(run) and not (run.spec and run.spec.kind == "survival"):
         remedy = f"leave it out; {describe_way_to_network(run.input.task)}"
     return _refuse_for_learner(field, why, remedy, run)
 

@@ -413,6 +413,8 @@ def chosen_model(task: Task, model: str | None) -> str:
     """
     names = list(models_of(task))
     is_short = isinstance(task, ShortTask)
+    if model in (NETWORK, Trees.name) and task.kind == "survival":
+        raise UsageError(f"--model {model} cannot learn a time to an event, as task {task.name} does: leave it out")
     if model == NETWORK and isinstance(task.learner, Standalone):
         has = "trees" if isinstance(task.learner, Trees) else "a regression"
         raise UsageError(f"task {task.name} already has {has}: {describe_way_to_network(task.name)}")

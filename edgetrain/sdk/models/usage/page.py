@@ -31,6 +31,8 @@ def describe_usage(spec: TaskSpec, files: ModelFiles, owner: str | None = None) 
     if files.takes_columns:
         sections += _describe_column_graph(facts, files.parts)
     sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(files)]
+    if spec.kind == "survival":
+        sections.append(wording.HAZARD_RATIO)
     sections += ["## Code", wording.CODE, _fence(*_list_shared_code(facts)), *_describe_runtimes(files)]
     page = "\n\n".join(section.strip() for section in sections)
     return {

@@ -144,6 +144,10 @@ OTHER_INPUTS: Final = {
 ARRAYS: Final = "An example is an array like those of the training data."
 
 OUTPUT: Final = "For such an example, the model has one output, which LiteRT calls `{output}`."
+HAZARD_RATIO: Final = (
+    "The hazard ratio compares a row with the average training row: at 2, the event comes at twice the rate. "
+    "It is neither a time nor a probability."
+)
 #: For a model with several outputs.
 HEADS: Final = "Keras has an output for each head. In the other files they are flattened, and follow each other."
 #: The kind of an answer, and whether the models give logits for it -> what they give.

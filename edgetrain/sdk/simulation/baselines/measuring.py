@@ -106,7 +106,7 @@ def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     """Return whether the run gets baselines without asking for them. A note says if only its size prevents that."""
     if not run.is_cheap or run.facts.record.is_protected:
         return False
-    if is_forecast(run.facts.spec) and len(run.facts.data.clients) == 1:
+    if (is_forecast(run.facts.spec) or run.facts.spec.kind == "survival") and len(run.facts.data.clients) == 1:
         return False
     examples = sum(member.num_examples for member in run.facts.data.clients)
     # `seen` is an example after the frozen layers, which is the form in which it is pooled.
