@@ -94,17 +94,19 @@ def _sum_earlier(ranks: Array, weights: Float64, ends: Array) -> tuple[Float64, 
 
     earlier = accumulate(weights)[ends]
     lower = np.zeros(len(ranks))
+    rows = np.arange(len(ranks))
     begins = np.zeros_like(ends)
-    moved = ranks
     for bit in reversed(range(int(ranks.max()).bit_length())):
-        is_zero = (moved >> bit) & 1 == 0
+        is_zero = ranks & (1 << bit) == 0
         zeros, of_zeros = accumulate(is_zero), accumulate(weights * is_zero)
-        has_one = (ranks >> bit) & 1 == 1
-        lower += has_one * (of_zeros[ends] - of_zeros[begins])
-        begins, ends = (np.where(has_one, zeros[-1] + at - zeros[at], zeros[at]) for at in (begins, ends))
-        moved, weights = (np.concatenate([one[is_zero], one[~is_zero]]) for one in (moved, weights))
+        lower += ~is_zero * (of_zeros[ends] - of_zeros[begins])
+        begins, ends = (np.where(is_zero, own := zeros[at], zeros[-1] + at - own) for at in (begins, ends))
+        # Everything moves with its row, so that the look-ups above go through the memory in order.
+        moves = np.argsort(~is_zero, kind="stable")
+        rows, ranks, weights, lower, begins, ends = (one[moves] for one in (rows, ranks, weights, lower, begins, ends))
     of_all = accumulate(weights)
-    return earlier, lower + (of_all[ends] - of_all[begins]) / 2
+    lower += (of_all[ends] - of_all[begins]) / 2
+    return earlier, np.bincount(rows, lower)
 
 
 def compute_cox_loss(times: Array, hazards: Array, weights: Array | None = None) -> float:
