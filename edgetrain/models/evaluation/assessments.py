@@ -143,8 +143,6 @@ def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -
 
 def _describe_examples(found: AnswerResults) -> str:
     examples = counted(found.examples, "weighted test example" if found.is_weighted else "test example")
-    if found.events:
-        examples += f" with {counted(found.events, 'event')}"
     return examples + TESTED_BY[found.tested_by] + describe_sources(found)
 
 
@@ -228,6 +226,8 @@ def _judge_results(
         result += f", which so few {'event' if found.events else noun}s cannot rule out"
     if naive is not None:
         result += f", and {naive.describe(judged_metric)}"
+    if found.events:
+        result += f". That rests on {counted(found.events, 'event')}"
     return Verdict(
         is_poor=is_poor,
         summary=f"{result}.{_describe_weakest(found)}",

@@ -82,7 +82,7 @@ def test_one_table_is_one_stratum_whichever_way_it_is_given():
     found = result.predict(NEW)
     assert found.labels == ("hazard_ratio",)
     assert result.history["concordance"][-1] == pytest.approx(count_concordance(NEW, found.values))
-    assert f"with {NEW.death.sum()} events" in result.verdict.summary
+    assert f"rests on {NEW.death.sum()} events" in result.verdict.summary
     assert np.log(result.predict(ROWS).values).mean() == pytest.approx(0, abs=1e-3)
 
     ROWS.assign(death=np.where(ROWS.death, 2, np.arange(400) % 2)).to_csv("rows.csv", index=False)
