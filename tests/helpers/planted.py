@@ -75,6 +75,12 @@ def write_table(folder: Path, client: str) -> None:
     people.to_csv(folder / f"{client}.csv", index=False)
 
 
+def write_times(folder: Path, client: str) -> None:
+    """Write a table for survival. A censored row's signed time is its planted label."""
+    people = draw_people(client)
+    people.assign(label=-people.label, death=np.arange(ROWS) % 2).to_csv(folder / f"{client}.csv", index=False)
+
+
 def write_own_rule(folder: Path, client: str) -> None:
     """Write a table whose rule is reversed for the planted client, so that it needs a model of its own."""
     people = draw_people(client)

@@ -9,7 +9,7 @@ COLUMNS = {"label_column": "days", "event_column": "death"}
 def draw_patients(count=400, seed=0, pace=1.0):
     """Return rows whose hazard rises with age and for men. `pace` multiplies the baseline hazard."""
     rng = np.random.default_rng(seed)
-    rows = pd.DataFrame({"age": rng.normal(60, 10, count).round(2), "sex": rng.choice(["F", "M"], count)})
+    rows = pd.DataFrame({"age": rng.normal(60, 10, count).round(5), "sex": rng.choice(["F", "M"], count)})
     event = rng.exponential(100 / pace / np.exp(0.08 * (rows.age - 60) + 0.5 * (rows.sex == "M")))
     left = rng.uniform(0, 200, count)
     return rows.assign(days=np.minimum(event, left).round(), death=(event < left).astype(int))

@@ -48,7 +48,6 @@ def test_functions_and_sites_with_masks_fit_the_simulations_model(api, tmp_path,
     assert (found.tested_by, found.events) == ("sites", in_functions.verdict.assessment.events)
     low, high = found.intervals["concordance"]
     assert 0.6 < low < found.scores["concordance"] < high < 0.85
-    print(result.verdict.summary, in_functions.verdict.summary, sites[0].log().model_dump_json()[-2500:])
 
 
 def test_devices_fit_it_too(api, tmp_path, monkeypatch):
@@ -66,4 +65,3 @@ def test_devices_fit_it_too(api, tmp_path, monkeypatch):
         result = operator.federate("homes.py", devices=3).wait()
     assert np.corrcoef(np.log([result.predict(NEW).values[:, 0], wanted[:, 0]]))[0, 1] > 0.99
     assert "chance gives 0.500" in result.verdict.summary
-    print(result.verdict.summary)

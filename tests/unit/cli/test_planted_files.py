@@ -44,6 +44,15 @@ CASES = {
     "regression": Case(
         "tables", planted.write_table, {}, {"model": "regression"}, formats=("onnx",), learner="regression"
     ),
+    "survival": Case(
+        "tables",
+        planted.write_times,
+        {"label_column": "label", "event_column": "death"},
+        {},
+        frozenset(),
+        formats=("onnx",),
+        learner="regression",
+    ),
     "text": Case("tables", planted.write_table, {"text_column": "remark"}, NETWORK, formats=("keras",)),
     "personal-network": Case("tables", planted.write_own_rule, {}, {**TABLE_NETWORK, "personal": True}, formats=()),
     "personal-trees": Case(
