@@ -12,7 +12,7 @@ from edgetrain.inputs.tables.table import Table
 
 @dataclass
 class EventCounts:
-    """The `rows` of a survival task's tables, their `events`, the `values` that mean one, and the `eventless` tables."""
+    """The `rows` of some tables, their `events`, the `values` that mean one, and the `eventless` tables."""
 
     column: EventColumn
     rows: int = 0

@@ -14,9 +14,10 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
+from edgetrain.common.text.values import BOOLEANS, number_of
 from edgetrain.contracts.tasks import InputSpec
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, find_too_large
+from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, find_too_large, spell_number
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL
 from edgetrain.inputs.tables.table import Table, index_words
 
@@ -70,8 +71,8 @@ class EventColumn:
 
     def interpret(self, value: str) -> bool | None:
         """Return whether a value means the event, or None if that is unknown."""
-        codes = {plain(code): is_event for code, is_event in self.codes.items()} or USUAL_CODES
-        return codes.get(plain(value), False if all(codes.values()) else None)
+        codes = {_simplify(code): is_event for code, is_event in self.codes.items()} or USUAL_CODES
+        return codes.get(_simplify(value), False if all(codes.values()) else None)
 
     def settle(self, values: Collection[str]) -> Self:
         """Return the column of a new task whose tables have these values.
@@ -80,9 +81,9 @@ class EventColumn:
             DataFileInvalid: they do not show which rows have the event, or none has.
         """
         found = f"{self.name} has {listed(sorted(values))}"
-        keys = {*map(plain, values)}
+        keys = {*map(_simplify, values)}
         if self.codes:
-            if keys.isdisjoint(map(plain, self.codes)):
+            if keys.isdisjoint(map(_simplify, self.codes)):
                 raise DataFileInvalid(f"{found}: expected rows with {listed([*self.codes])}, which is the event")
             return self
         may_be_opposite = any(word in plain(self.name) for word in OPPOSITE_NAMES) and not keys.isdisjoint(EVERY)
@@ -100,7 +101,12 @@ class EventColumn:
 
     def describe(self, values: Collection[str] = ()) -> str:
         """Return a sentence on how it is read. `values` are those that its tables have, if they are known."""
-        known = sorted({*values, *self.codes}) or ["1", "yes", "0", "no"]
+        known = sorted({_simplify(value): value for value in (*values, *self.codes)}.values()) or [
+            "1",
+            "yes",
+            "0",
+            "no",
+        ]
         events = [value for value in known if self.interpret(value)]
         others = [value for value in known if not self.interpret(value)]
         censored = " or ".join(others) or "any other value"
@@ -122,6 +128,12 @@ class EventColumn:
                 "a site or a device can use `rename_values`"
             )
         return np.where(gaps, np.nan, events)
+
+
+def _simplify(value: str) -> str:
+    """Return the form in which values are compared. A table reads `TRUE` as 1, and `2.0` as 2."""
+    number = BOOLEANS.get(plain(value), number_of(value))
+    return plain(value) if number is None else spell_number(float(number))
 
 
 def list_event_values(table: Table, place: int) -> set[str]:

@@ -31,13 +31,6 @@ def test_functions_and_sites_with_masks_fit_the_simulations_model(api, tmp_path,
     monkeypatch.chdir(tmp_path)
     operator = Deployment(lambda: api.cloud.connection, SILENT)
     data, wanted = simulate("wards")
-    operator.import_data("wards.py", data=data)
-    in_functions = operator.federate("wards").wait()
-    assert all(one.recomputed for one in operator.verify(in_functions.run.run_id).rounds)
-    operator.models.promote("wards", in_functions.run.model.version)
-    served = operator.models.predict("wards", NEW)
-    assert (served.labels, served.values) == (("hazard_ratio",), pytest.approx(wanted, rel=1e-5))
-
     sites = join_sites(operator, api.cloud.data_dir, "wards", [])
     for site in sites:
         site.approve(operator.sites.program("wards.py"))
@@ -45,9 +38,16 @@ def test_functions_and_sites_with_masks_fit_the_simulations_model(api, tmp_path,
     result = while_serving(sites, operator.federate("wards.py", sites=names, secure_aggregation=True).wait)
     assert result.predict(NEW).values == pytest.approx(wanted, rel=1e-5)
     found = result.verdict.assessment
-    assert (found.tested_by, found.events) == ("sites", in_functions.verdict.assessment.events)
     low, high = found.intervals["concordance"]
     assert 0.6 < low < found.scores["concordance"] < high < 0.85
+
+    operator.import_data("wards.py", data=data)
+    in_functions = operator.federate("wards").wait()
+    assert (found.tested_by, found.events) == ("sites", in_functions.verdict.assessment.events)
+    assert all(one.recomputed for one in operator.verify(in_functions.run.run_id).rounds)
+    operator.models.promote("wards", in_functions.run.model.version)
+    served = operator.models.predict("wards", NEW)
+    assert (served.labels, served.values) == (("hazard_ratio",), pytest.approx(wanted, rel=1e-5))
 
 
 def test_devices_fit_it_too(api, tmp_path, monkeypatch):

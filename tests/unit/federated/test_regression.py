@@ -242,7 +242,7 @@ def test_the_model_answers_by_its_coefficients_also_as_a_file(family, tmp_path):
         expected = np.column_stack([np.ones(50), terms]) @ estimates.reshape(-1, 5).T
     if FAMILIES[family][0] == "classification":
         expected = np.column_stack([np.zeros(50), expected])
-    expected = np.exp(expected) if family == "poisson" else expected
+    expected = np.exp(expected) if family in ("poisson", "cox") else expected
     published = {name: one for name, one in weights.decode(weights.encode(fitted.model)).items() if WORK not in name}
     np.testing.assert_allclose(fitted.learner.infer(published, x), expected, atol=1e-5)
     (tmp_path / "model.tflite").write_bytes(fitted.learner.export(published))

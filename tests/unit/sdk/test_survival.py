@@ -32,7 +32,7 @@ def recode(rows, censored, event):
 
 
 @pytest.mark.parametrize(
-    ("censored", "event"), [(0, 1), ("no", "Yes"), ("FALSE", "TRUE"), ("Alive", "Dead"), ("censored", "event"), (1, 2)]
+    ("censored", "event"), [(0, 1), ("no", "Yes"), ("N", "Y"), ("Alive", "Dead"), ("censored", "event"), (1, 2)]
 )
 def test_the_usual_codes_are_recognised_and_named(censored, event):
     notes = []
@@ -43,6 +43,19 @@ def test_the_usual_codes_are_recognised_and_named(censored, event):
     table = convert_to_table("new", recode(NEW, censored, event))
     _, y = with_signed_times(table, table.find("days"), EventColumn.find(task.input_spec))
     assert np.array_equal(~np.signbit(y[:, 0]), NEW.death)
+
+
+@pytest.mark.parametrize(("given", "wanted"), [("death", [1, 0]), ("death=false", [0, 1]), ("death=1.0", [1, 0])])
+def test_true_is_the_number_one(given, wanted):
+    table = convert_to_table("rows", {"death": ["TRUE", "FALSE"]})
+    assert [*EventColumn.parse(given).read(table, 0)] == wanted
+
+
+def test_a_row_with_a_typo_gets_a_finite_answer():
+    wrong = NEW.assign(age=[65e3, -65e3, *NEW.age[2:]])
+    result = simulate(test=wrong, save="model", **COLUMNS)
+    assert np.isfinite(result.predict(wrong).values).all()
+    assert edgetrain.evaluate("model", data=wrong).metrics["concordance"] > 0.6
 
 
 def test_a_time_of_zero_keeps_its_event_and_gaps_are_skipped():
@@ -102,7 +115,7 @@ def test_a_saved_model_is_measured_on_other_files():
     hazards = simulate(data=data, save="model", **COLUMNS).predict(NEW).values
     wanted = pytest.approx(count_concordance(NEW, hazards))
     assert edgetrain.evaluate("model", data=NEW).metrics["concordance"] == wanted
-    with pytest.raises(EdgetrainError, match="death is .2.: expected the task's codes"):
+    with pytest.raises(EdgetrainError, match=r"death is .2.: expected the task's codes"):
         edgetrain.evaluate("model", data=recode(NEW, 1, 2))
     assert edgetrain.evaluate("model", data=recode(NEW, 1, 2), event_column="death=2").metrics["concordance"] == wanted
     assert edgetrain.evaluate("model", data=NEW.assign(death=1 - NEW.death, age=-NEW.age)).verdict.is_poor

@@ -28,7 +28,7 @@ from edgetrain.common.model_writer import ModelWriter, Operator, Tensor
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
-from edgetrain.federated.learners.trees.objective import Objective
+from edgetrain.federated.learners.trees.objective import MAX_EXPONENT, Objective
 
 
 class _Graph(ModelWriter):
@@ -95,7 +95,8 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
     total = graph.apply(Operator.SUM, [addends, graph.integers([0])], bias.shape, schema.ReducerOptionsT(keepDims=True))
     answer = graph.add(total, bias)
     if objective.is_exponential:
-        answer = graph.apply(Operator.EXP, [answer], bias.shape)
+        highest = graph.stored(np.full(bias.shape, MAX_EXPONENT, np.float32))
+        answer = graph.apply(Operator.EXP, [graph.apply(Operator.MINIMUM, [answer, highest], bias.shape)], bias.shape)
     if objective.non_negative:
         answer = graph.apply(Operator.MAXIMUM, [answer, graph.stored(np.zeros(bias.shape, np.float32))], bias.shape)
     return graph.model({"numbers" if objective.has_numbers else "logits": answer})

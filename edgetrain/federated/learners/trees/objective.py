@@ -46,6 +46,8 @@ MAX_TERM: Final = 2**32
 MIN_CURVATURE: Final = 1 / 8
 #: The least share of a scale that remains after a round.
 MIN_SCALE_CHANGE: Final = 1 / 16
+#: A higher score counts as this one before it becomes an exponent, so that a row with a typo gets a finite answer.
+MAX_EXPONENT: Final = 80
 
 
 class Scales(NamedTuple):
@@ -147,8 +149,7 @@ class Objective:
     def answer(self, scores: Float32) -> Float32:
         """Return the model's output for a forest's scores."""
         if self.is_exponential:
-            with np.errstate(over="ignore"):  # as in `model.tflite`
-                return np.exp(scores)
+            return np.exp(np.minimum(scores, MAX_EXPONENT))
         if self.non_negative:
             return np.maximum(scores, 0)
         # Two classes have one score. A column of zeros before it makes the two logits that a network would have.

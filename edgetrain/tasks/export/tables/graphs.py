@@ -23,7 +23,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.trees.features import Feature, list_features
 from edgetrain.federated.learners.trees.forest import Forest
-from edgetrain.federated.learners.trees.objective import Objective
+from edgetrain.federated.learners.trees.objective import MAX_EXPONENT, Objective
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER, list_inputs
 from edgetrain.models.inference.answer_parts import list_answer_parts, name_outputs
@@ -120,7 +120,7 @@ def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Ca
     """
     scores = compute_scores(graph, forest, list_features(spec), read)
     if Objective(spec).is_exponential:
-        return graph.apply("Exp", scores)
+        return graph.apply("Exp", graph.apply("Min", scores, graph.store(MAX_EXPONENT, np.float32)))
     if spec.non_negative:
         return graph.apply("Relu", scores)
     if not Objective(spec).is_binary:

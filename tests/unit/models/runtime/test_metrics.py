@@ -55,7 +55,7 @@ def kerass(name, truth, predicted, **settings):
 
 
 def test_every_named_metric_can_be_measured():
-    assert CLASS_METRICS.keys() | NUMBER_METRICS.keys() | {"loss", "ap", "ap50"} == METRICS.keys()
+    assert CLASS_METRICS.keys() | NUMBER_METRICS.keys() | {"loss", "ap", "ap50", "concordance"} == METRICS.keys()
 
 
 @pytest.mark.tensorflow
