@@ -59,6 +59,11 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
                 f"task {task.name} uses the column {name}: remove it from the task's file, "
                 f"or name another column{advice}"
             )
+    if form.event is not None and options.alpha is not None:
+        raise UsageError(
+            f"{option('alpha')} divides rows by their labels, and Cox's model compares only the rows of one client, "
+            "so its hazard ratios would be wrong: leave it out"
+        )
     if plain(options.source_column or "") in learned:
         raise UsageError(f"{option('sources')} names the label {options.source_column}: expected a column of ids")
     for name in options.texts:

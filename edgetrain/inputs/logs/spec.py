@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
 
 #: The data options of tables that logs do not take.
-ONLY_FOR_ROWS: Final = ("public_test", "text_column", "categories", "statistics_epsilon")
+ONLY_FOR_ROWS: Final = ("public_test", "event_column", "text_column", "categories", "statistics_epsilon")
 #: The default name of the column that says which sensor a row is from.
 SENSOR_COLUMN: Final = "sensor"
 #: The feature that clients need for `sensors` and `slow_channels`.

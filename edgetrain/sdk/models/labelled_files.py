@@ -97,6 +97,8 @@ def read_labelled(
     beside = [name_beside(part.sample_weight, part.sources) for part in parts]
     y = {spec.y[0].name: labels} | {name: np.concatenate([one[name] for one in beside]) for name in beside[0]}
     require_weight(y)
+    if spec.kind == "survival" and np.signbit(labels).all():
+        raise DataFileInvalid(f"no row to measure in {folder.path} has the event: expected some, to compare pairs")
     examples = LabelledExamples(spec, x, y, notes, owners)
     option = folder.options.hold_out.sources
     if not owners or option == NO_SOURCES:

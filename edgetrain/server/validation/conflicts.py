@@ -221,6 +221,8 @@ def _refuse_training_option(field: str, why: str, remedy: str, run: Draft) -> st
 
 def _refuse_noise_for_learner(field: str, run: Draft) -> str:
     """Return the message for a learner with a privacy `field`. Its remedy says how to train a network instead."""
+    if run.spec and run.spec.kind == "survival":  # no network can learn it
+        return _refuse_for_learner(field, _NO_NOISE, "leave it out; secure aggregation hides each client's sums", run)
     return _refuse_for_learner(field, _NO_NOISE, str(run.spec and advise_network(run.spec)), run)
 
 

@@ -79,6 +79,8 @@ def test_a_time_of_zero_keeps_its_event_and_gaps_are_skipped():
         (ROWS, {"label_column": None}, "needs one label_column"),
         (ROWS, {"model": "trees"}, "trees.* cannot learn a time to an event"),
         (ROWS, {"model": "network"}, "network.* cannot learn a time to an event"),
+        (ROWS, {"clients": 3, "alpha": 0.5}, "hazard ratios would be wrong"),
+        (ROWS, {"window": "10rows"}, "event_column.* has no effect"),
         (ROWS, {"learn": "counts"}, "cannot be combined with event_column"),
     ],
 )
@@ -119,6 +121,8 @@ def test_a_saved_model_is_measured_on_other_files():
         edgetrain.evaluate("model", data=recode(NEW, 1, 2))
     assert edgetrain.evaluate("model", data=recode(NEW, 1, 2), event_column="death=2").metrics["concordance"] == wanted
     assert edgetrain.evaluate("model", data=NEW.assign(death=1 - NEW.death, age=-NEW.age)).verdict.is_poor
+    with pytest.raises(DataFileInvalid, match="has the event: expected some"):
+        edgetrain.evaluate("model", data=NEW.assign(death=0))
     with pytest.raises(UsageError, match="names other events than task wards has"):
         simulate(data=data, event_column="death=0")
     with pytest.raises(UsageError, match="cannot learn a time to an event"):
