@@ -19,7 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from itertools import groupby, islice
 from pathlib import Path
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar, Final, cast
 
 import numpy as np
 
@@ -39,9 +39,10 @@ from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids, divide_rows
 from edgetrain.datasets.source_counts import SourceCounts
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
-from edgetrain.datasets.tables.contradictions import check_columns, check_label_column
+from edgetrain.datasets.tables.contradictions import check_columns, check_event_column, check_label_column
 from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
+from edgetrain.datasets.tables.event_counts import EventCounts
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.row_ids import TableIds
 from edgetrain.datasets.tables.row_times import RowClocks, order_by_time
@@ -53,6 +54,11 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import describe_unknown_categories
 from edgetrain.inputs.tables.warehouses import read_stored_table
 from edgetrain.tasks.base import Task
+
+ARTIFICIAL_STRATA: Final = (
+    "Each of the made-up clients has its own baseline hazard, so the result differs a little from Cox's model of the "
+    "whole table. For that one, leave out --clients"
+)
 
 
 @dataclass
@@ -125,6 +131,9 @@ class TableSource(ClientSource):
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
                 check_label_column(task, table, options.label_column)
+        if options.owner is None and options.event_column is not None and self._form.event is not None:
+            for _, table in islice(tables.read(self.reading, Remarks()), 1):
+                check_event_column(task, table, self._form.event)
         self.weighted = self._encoder.is_weighted
 
     @property
@@ -154,6 +163,8 @@ class TableSource(ClientSource):
             description["quick_draws"] = True
         if self._hold_out.last:
             description["order"] = "time"  # imports in the order of the files have another id
+        if self._form.event is not None:
+            description |= {"label_column": self._form.learned[0], "event_column": asdict(self._form.event)}
         if len(self._form.learned) == 1:
             description["label_column"] = self._form.learned[0]
         if self._encoder.has_examples and not self._form.columns:
@@ -234,6 +245,7 @@ class TableSource(ClientSource):
         """Yield each table that has examples, with these."""
         self._counts = counts = SourceCounts()
         rare_words = defaultdict[str, Counter[str]](Counter)
+        events = None if self._form.event is None else EventCounts(self._form.event)
         for client, table in self._tables.read(self.reading, findings.remarks):
             # The encoding fills this set with the lines that have a category which the task lacks.
             unknown_lines = set[int]()
@@ -243,6 +255,8 @@ class TableSource(ClientSource):
             counts.unknown_categories += len(unknown_lines)
             if inputs is not None and encoded.examples is not None:
                 findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
+                if events is not None:
+                    events.add(encoded.table, encoded.examples[1])
                 times = self._read_times(encoded, encoded.examples, client, findings)
                 files = repeat_files(findings.files[-1:]) if findings.files else None
                 if files is not None and table.parts:
@@ -258,6 +272,8 @@ class TableSource(ClientSource):
                 counts.unknown_categories += sum(frequent.values())
                 findings.remarks.state(describe_unknown_categories(column, [*frequent]))
         note_other_classes(counts.other, findings.remarks)
+        if events is not None:
+            events.note(findings.remarks)
         if self.columns:
             findings.remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
 
@@ -309,7 +325,9 @@ class TableSource(ClientSource):
         labels = pooled.examples[1]
         # Given the total, the choice of sides does not depend on how the rows are divided among the clients.
         findings.sides.pooled = len(labels)
-        if self._task.kind != "regression":
+        if self._task.kind == "survival" and clients > 1:
+            findings.remarks.state(ARTIFICIAL_STRATA)
+        if self._task.kind not in ("regression", "survival"):
             labels = labels.astype(np.int64)
         ids = pooled.sources if findings.sources.has_ids else None
         divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out, ids)

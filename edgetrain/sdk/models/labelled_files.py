@@ -97,6 +97,8 @@ def read_labelled(
     beside = [name_beside(part.sample_weight, part.sources) for part in parts]
     y = {spec.y[0].name: labels} | {name: np.concatenate([one[name] for one in beside]) for name in beside[0]}
     require_weight(y)
+    if spec.kind == "survival" and np.signbit(labels).all():
+        raise DataFileInvalid(f"no row to measure in {folder.path} has the event: expected some, to compare pairs")
     examples = LabelledExamples(spec, x, y, notes, owners)
     option = folder.options.hold_out.sources
     if not owners or option == NO_SOURCES:
@@ -181,6 +183,7 @@ def _merge_labels(own: TaskSpec, first: TaskSpec, others: Sequence[TaskSpec]) ->
     for other in others if own.kind in ("classification", "detection") else ():
         labels += match_names(labels, other.labels).added
     own = own.with_input(label_column=first.input_spec.label_column or own.input_spec.label_column)
+    own = own.with_input(event_column=first.input_spec.event_column, event_codes=first.input_spec.event_codes)
     # `own_metrics` are functions of a task. If either version has some, the measured one keeps its list of metrics.
     metrics = own.metrics if own.own_metrics or first.own_metrics else first.metrics
     return own.model_copy(update={"labels": labels, "y": first.y, "metrics": metrics})

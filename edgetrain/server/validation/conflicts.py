@@ -214,13 +214,15 @@ def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
 
 def _refuse_training_option(field: str, why: str, remedy: str, run: Draft) -> str:
     """Return the message for a field that only gradient descent uses."""
-    if TREES.is_in(run):
+    if TREES.is_in(run) and not (run.spec and run.spec.kind == "survival"):
         remedy = f"leave it out; {describe_way_to_network(run.input.task)}"
     return _refuse_for_learner(field, why, remedy, run)
 
 
 def _refuse_noise_for_learner(field: str, run: Draft) -> str:
     """Return the message for a learner with a privacy `field`. Its remedy says how to train a network instead."""
+    if run.spec and run.spec.kind == "survival":  # no network can learn it
+        return _refuse_for_learner(field, _NO_NOISE, "leave it out; secure aggregation hides each client's sums", run)
     return _refuse_for_learner(field, _NO_NOISE, str(run.spec and advise_network(run.spec)), run)
 
 

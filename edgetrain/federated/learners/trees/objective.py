@@ -46,6 +46,8 @@ MAX_TERM: Final = 2**32
 MIN_CURVATURE: Final = 1 / 8
 #: The least share of a scale that remains after a round.
 MIN_SCALE_CHANGE: Final = 1 / 16
+#: A higher score counts as this one before it becomes an exponent, so that a row with a typo gets a finite answer.
+MAX_EXPONENT: Final = 80
 
 
 class Scales(NamedTuple):
@@ -72,8 +74,9 @@ class Objective:
         self.has_classes = spec.kind == "classification"
         self.has_numbers = spec.kind in ("regression", "survival")
         self.non_negative = spec.non_negative
-        #: Whether the answer is e to the power of the score, as in Poisson's regression.
-        self.is_exponential = spec.learner is not None and bool(spec.learner.settings.get("counts"))
+        #: Whether the answer is e to the power of the score, as in Poisson's regression and in Cox's.
+        has_counts = spec.learner is not None and bool(spec.learner.settings.get("counts"))
+        self.is_exponential = has_counts or spec.kind == "survival"
         #: The number of classes, or else of an example's labels. `outputs` is the number of its scores.
         self.labels = len(spec.labels) if self.has_classes else spec.y[0].size
         self.is_binary = self.has_classes and self.labels == 2
@@ -146,8 +149,7 @@ class Objective:
     def answer(self, scores: Float32) -> Float32:
         """Return the model's output for a forest's scores."""
         if self.is_exponential:
-            with np.errstate(over="ignore"):  # as in `model.tflite`
-                return np.exp(scores)
+            return np.exp(np.minimum(scores, MAX_EXPONENT))
         if self.non_negative:
             return np.maximum(scores, 0)
         # Two classes have one score. A column of zeros before it makes the two logits that a network would have.
