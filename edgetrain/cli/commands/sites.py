@@ -130,7 +130,7 @@ def describe(
         typer.Option(
             metavar="NAME",
             help="Also write the task's file, TASK.py, which predicts this column. "
-            "With --event-column, it is instead the column of times.",
+            "With --event-column, it has the times, and only --model regression writes a task.",
             show_default=False,
         ),
     ] = None,
@@ -138,7 +138,8 @@ def describe(
         str | None,
         typer.Option(
             metavar="NAME",
-            help="Show Kaplan-Meier curves. This column has 1 for an event, and 0 for a censored row.",
+            help="Show Kaplan-Meier curves. This column says whether a time has ended with the event; "
+            "NAME=VALUE names the value that means so.",
             show_default="that of a survival task",
         ),
     ] = None,
@@ -151,11 +152,11 @@ def describe(
         typer.Option(metavar="DIR", help="Save the table and the curves as CSV, JSON and SVG.", show_default=False),
     ] = None,
     learn: Annotated[
-        Literal["classes", "numbers"] | None,
+        Literal["classes", "numbers", "counts"] | None,
         typer.Option(help="Content of that column.", show_default="classes for words and a few whole numbers"),
     ] = None,
     model: Annotated[
-        Literal["trees", "network"] | None,
+        Literal["trees", "regression", "network"] | None,
         typer.Option(help="The model of that task.", show_default="trees if all sites share sums"),
     ] = None,
     wait: Annotated[
@@ -177,11 +178,12 @@ def describe(
     time = None
     if event_column is not None:
         time = label
-        label = None
-    if event_column is not None and (learn or model):
-        raise UsageError(
-            f"--{'learn' if learn else 'model'} is for a task, and --event-column writes none: leave it out"
-        )
+        if learn or model not in (None, "regression"):
+            raise UsageError(
+                f"--{'learn' if learn else 'model'} does not suit a time to an event: "
+                "expected --model regression for a survival task, or neither for only the curves"
+            )
+        label = label if model else None
     if label is not None:
         choose_task_file(task)  # refuses a task that exists already, before the sites are asked
     elif learn or model:

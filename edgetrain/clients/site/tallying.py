@@ -16,8 +16,7 @@ from edgetrain.clients.site.describing import Described, SiteTables
 from edgetrain.clients.site.groups import Blocks, make_blocks
 from edgetrain.clients.site.releases import Plan
 from edgetrain.common.array_types import Float64, Int64
-from edgetrain.common.text.answers import EVERY
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
     CURVE_NUMBERS,
@@ -29,13 +28,14 @@ from edgetrain.contracts.sites.descriptions import (
 from edgetrain.errors import DataFileInvalid, WorkRefused
 from edgetrain.federated.hidden_counts import hide_counts
 from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
+from edgetrain.inputs.tables.events import EventColumn
 
 
 def make_tally(tables: SiteTables, plan: Plan, question: TallyQuestion, *, has_exact_times: bool = False) -> Int64:
     """Return the counts and sums that a question asks for. Without `has_exact_times`, times count in blocks.
 
     Raises:
-        DataFileInvalid: the columns of `survival` have a negative time, or an event that is neither yes nor no.
+        DataFileInvalid: `survival` has a negative time, or a value that is neither an event nor censored.
         WorkRefused: the site has fewer than `min_group` rows.
             It does not answer with zeros, because it would then count among the sites that hide each other in a masked
             sum, without hiding any.
@@ -171,15 +171,18 @@ def _count_curves(tables: SiteTables, plan: Plan, asked: SurvivalQuestion, *, ha
     event = tables.columns.get(plain(asked.event))
     if time is None or time.numbers is None or event is None or event.places is None:
         return curves
-    if strange := [word for word in event.words if word not in EVERY]:
+    coding = EventColumn(event.column.name, asked.codes)
+    meanings = [*map(coding.interpret, event.words)]
+    # With a third value, two questions with different codes could show the times of its few rows.
+    if None in meanings or (asked.codes and len(meanings) > 2):
         raise DataFileInvalid(
-            f"{event.column.name} has the value {strange[0]!r}: expected 1 or yes for an event, and 0 or no for a "
-            "censored row; rename_values translates others"
+            f"{coding.name} has the values {listed([*event.words])}: expected one for an event, and one for a censored "
+            f"row; rename_values translates others. {coding.describe()}"
         )
     if (time.numbers < 0).any():
         raise DataFileInvalid(f"{time.column.name} has a negative time: expected 0 or more")
     # 0 is for a censored row, 1 for an event, and 2 for a row that is left out.
-    states = np.where(time.is_filled, np.array([*(EVERY[word] for word in event.words), 2])[event.places], 2)
+    states = np.where(time.is_filled, np.array([*meanings, 2])[event.places], 2)
     low, high = hide_counts(_count_table(plan, (states == 1).astype(np.int64), 2), min_group)
     ends = np.array([*asked.ends, np.inf])
     times_plan = plan.numbers[plain(asked.time)]

@@ -147,10 +147,12 @@ class SurvivalQuestion(Contract):
 
     1 if the site hides it; 1 if the site has rounded its times; and then, for each of the `INTERVALS`, the events, the
     rows that are censored within it, and those that are censored exactly at its end. An interval includes its end.
+    `codes` are those of a task's `event_codes`.
     """
 
     time: Word
     event: Word
+    codes: dict[Word, bool] = Field(default_factory=dict, max_length=MAX_GROUPS)
     step: float = Field(ge=MIN_TIME_STEP, le=MAX_TIME_STEP)
     groups: tuple[Words, ...] = Field(default=(), max_length=MAX_GROUPS)
 
@@ -338,6 +340,7 @@ class SurvivalDescription(Contract):
 
     time_column: str
     event_column: str
+    event_codes: dict[str, bool] = Field(default_factory=dict, exclude_if=lambda codes: not codes)
     step: float
     interval: float
     is_rounded: bool

@@ -1,13 +1,15 @@
 """Check the columns that a user names for a description of the sites' tables: for its groups, and for survival."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final, NamedTuple
 
-from edgetrain.common.text.answers import EVERY, one_spelling
+from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import SiteColumns
 from edgetrain.contracts.sites.descriptions import MAX_GROUPS, ColumnDescription
-from edgetrain.errors import UsageError
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.events import EventColumn
 
 #: Kind -> why such a column is of no use here. The other kinds are named as they are.
 UNUSABLE: Final = {
@@ -21,7 +23,7 @@ class FollowUp(NamedTuple):
     """The columns of survival, and the step of its grid of times if the user has chosen one."""
 
     time: str
-    event: str
+    event: EventColumn
     step: float | None = None
 
 
@@ -67,17 +69,22 @@ def list_groups(divider: ColumnDescription) -> dict[str, tuple[str, ...]]:
 def check_follow_up(columns: Sequence[ColumnDescription], sites: Sequence[SiteColumns], given: FollowUp) -> FollowUp:
     """Return the columns of survival as the sites spell them. Raises `UsageError` if they cannot be that."""
     time = _find_column(columns, sites, given.time, "--label-column")
-    event = _find_column(columns, sites, given.event, "--event-column")
+    event = _find_column(columns, sites, given.event.name, "--event-column")
     if time.kind not in ("numbers", "codes") or time is event:
         why = "it is the column of events" if time is event else _explain_kind(time)
         raise UsageError(
             f"the column {time.name} gives no times, because {why}: "
             "expected --label-column with the time until the event or the end of the follow-up"
         )
-    if not event.words or any(plain(word) not in EVERY for word in event.words):
-        why = f"it has {listed([*event.words])}" if event.words else _explain_kind(event)
+    if not event.words:
         raise UsageError(
-            f"the column {event.name} gives no events, because {why}: "
+            f"the column {event.name} gives no events, because {_explain_kind(event)}: "
             "expected --event-column with 1 or yes for an event, and 0 or no for a censored row"
         )
-    return FollowUp(time.name, event.name, given.step)
+    coding = replace(given.event, name=event.name)
+    # Events may be too rare at each site to be named.
+    unnamed = ["1"] if all(coding.interpret(word) is False for word in event.words) else []
+    try:
+        return FollowUp(time.name, coding if coding.codes else coding.settle([*event.words, *unnamed]), given.step)
+    except DataFileInvalid as error:
+        raise UsageError(str(error)) from error

@@ -19,7 +19,8 @@ messages, and the layout of a tally. The figures come from `described_counts.py`
 import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final, get_args
+from functools import partial
+from typing import Final, cast, get_args
 
 import numpy as np
 import numpy.typing as npt
@@ -41,6 +42,7 @@ from edgetrain.contracts.sites.descriptions import (
     SiteColumn,
     SurvivalQuestion,
 )
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.proposals import explain_settings, task_source
 from edgetrain.datasets.tables.described_counts import add_counts, guess_words
 from edgetrain.datasets.tables.described_distributions import BINNED, add_distributions
@@ -48,12 +50,15 @@ from edgetrain.datasets.tables.described_options import UNUSABLE, FollowUp, chec
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
 from edgetrain.datasets.tables.label_survey import MAX_WHOLE, Learned, count_classes, infer_classes
 from edgetrain.datasets.tables.model_choice import choose_model
+from edgetrain.datasets.tables.regressions import check_learn, survey_for_model
 from edgetrain.datasets.tables.survey import TableSurvey, choose_encoding
+from edgetrain.datasets.tables.survival import check_survival_options, choose_cox
 from edgetrain.datasets.tables.survival_curves import choose_time_step, describe_survival
 from edgetrain.datasets.tables.tally_questions import Tallies
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Number
 from edgetrain.inputs.tables.dates import START, choose_zone, parse_zone
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.labels import choose_label
 from edgetrain.inputs.tables.marks import WrittenMarks
 from edgetrain.inputs.tables.survey import ColumnSurvey, Spread
@@ -138,6 +143,8 @@ def describe(
         notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
     values = [[part.values.high for part in own] for own in totals]
     notes += add_distributions(tallies, table, groups, values, min_group, checks_units=len(sites) > 1)
+    if follow_up is not None and follow_up.event.codes:
+        notes.append(follow_up.event.describe().removesuffix("."))
     description = Description(
         sites=len(sites),
         rows=tallies.rows,
@@ -158,21 +165,55 @@ def describe(
 
 
 def propose_task_source(
-    description: Description, label_column: str | None, learn: Learned | None, model: str | None = None
+    description: Description, label_column: str | None, learn: str | None, model: str | None = None
 ) -> tuple[str, list[str]]:
     """Return the source of a task for the sites' tables, and the reasons for its settings.
 
-    The source is the text of a Python file. `learn` says whether the labels are classes or numbers. If it or
-    `label_column` is None, it is inferred. `model` is the name of the model that the user has chosen, if any.
+    The source is the text of a Python file. `learn` is the value of `--learn`. If it or `label_column` is None, it is
+    inferred. `model` is the name of the model that the user has chosen, if any. If the label has the times of the
+    description's survival curves, the task is one of survival.
 
     Raises:
         UsageError: the label column is missing, ambiguous or useless, or there is no input.
     """
     columns = [column for column in description.columns if plain(column.name) != SAMPLE_WEIGHT]
     label, why_column = _label(description, columns, label_column)
+    check_learn(learn)
+    choice = choose_model(model, network_reason=None if description.shares_sums else NO_SUMS)
+    inputs = [column for column in columns if column is not label]
+    if (survival := description.survival) is not None and survival.time_column == label.name:
+        check_survival_options(DataOptions(label_column=label.name, learn=cast("Learned | None", learn)), model)
+        choice = choose_cox(EventColumn(survival.event_column, survival.event_codes))
+        inputs = [column for column in inputs if column.name != survival.event_column]
+    survey = survey_for_model(choice, learn, partial(_survey_description, description, label, why_column, inputs))
+    classes = survey.classes
+    reasons = explain_settings(survey, can_learn=True, can_keep=False)
+    reasons += [f"{sentence}." for sentence in stray_classes(_count_words(label) if classes else {})]
+    if classes and description.min_group > 1 and label.others != 0:
+        reasons.append(
+            f"A class with fewer than {description.min_group:,} rows at each site may be missing. "
+            "Add it to `labels`, because sites skip the rows of other classes."
+        )
+    reasons.append(choice.reason)
+    return task_source(
+        survey,
+        # `columns` is shorter than the description's only if the sites have a column of sample weights.
+        is_weighted=len(columns) < len(description.columns),
+        has_trees=choice.has_trees,
+    ), reasons
+
+
+def _survey_description(
+    description: Description,
+    label: ColumnDescription,
+    why_column: str,
+    columns: Sequence[ColumnDescription],
+    learn: Learned | None,
+) -> TableSurvey:
+    """Return what an import's survey would find for this label and these other `columns`."""
     classes, why = _classes(label, learn)
     # Each input column proposes its encoding, or a reason to leave it out. `choose_encoding` fills `left_out`.
-    proposals = {column.name: _proposal(column, description.sites) for column in columns if column is not label}
+    proposals = {column.name: _proposal(column, description.sites) for column in columns}
     left_out = dict[str, str]()
     with_rare = [
         column.name
@@ -182,7 +223,7 @@ def propose_task_source(
     ]
     encoding = choose_encoding(label.name, proposals, left_out, (), with_rare)
     counts = count_classes(classes, _count_words(label)) if classes else ()
-    survey = TableSurvey(
+    return TableSurvey(
         label.name,
         why_column,
         classes,
@@ -195,22 +236,8 @@ def propose_task_source(
         counts,
         # The columns that have values, but are not used.
         tuple(column.name for column in columns if column.bound("values").low and column.name in left_out),
+        mostly_empty=tuple(column.name for column in columns if column.bound("gaps").low > column.bound("values").high),
     )
-    reasons = explain_settings(survey, can_learn=True, can_keep=False)
-    reasons += [f"{sentence}." for sentence in stray_classes(_count_words(label) if classes else {})]
-    if classes and description.min_group > 1 and label.others != 0:
-        reasons.append(
-            f"A class with fewer than {description.min_group:,} rows at each site may be missing. "
-            "Add it to `labels`, because sites skip the rows of other classes."
-        )
-    choice = choose_model(model, network_reason=None if description.shares_sums else NO_SUMS)
-    reasons.append(choice.reason)
-    return task_source(
-        survey,
-        # `columns` is shorter than the description's only if the sites have a column of sample weights.
-        is_weighted=len(columns) < len(description.columns),
-        has_trees=choice.has_trees,
-    ), reasons
 
 
 # --- the description ----------------------------------------------------------------------------------------------
@@ -307,7 +334,13 @@ def _with_survival(
     filled = [edge for edge, count in zip(time.edges, time.bins[1:], strict=True) if count]
     longest = max([*filled, *map(float, time.bound_words()), time.get_moments()[0]])
     step = follow_up.step or choose_time_step(time.name, max(longest, 0))
-    asked = SurvivalQuestion(time=follow_up.time, event=follow_up.event, step=step, groups=[*spellings.values()])
+    asked = SurvivalQuestion(
+        time=follow_up.time,
+        event=follow_up.event.name,
+        codes=dict(follow_up.event.codes),
+        step=step,
+        groups=[*spellings.values()],
+    )
     counts = tallies.count_curves(asked)
     # The groups without spellings come last, and have no rows.
     names: list[str | None] = [group.name for group in description.groups] or [None]
@@ -428,6 +461,8 @@ def _spread(column: ColumnDescription) -> Spread:
     if column.zeros:
         spread.zero_share = column.zeros / column.numbers
     spread.low = _bound_lowest(column)
+    if column.kind == "codes":
+        spread.high = max(map(float, column.bound_words()), default=spread.high)
     return spread
 
 

@@ -77,6 +77,7 @@ def describe_survival(
     return SurvivalDescription(
         time_column=asked.time,
         event_column=asked.event,
+        event_codes=asked.codes,
         step=asked.step,
         interval=ends[0],
         is_rounded=bool(counts[:, 1].any()),

@@ -278,17 +278,17 @@ class Sites:
         description: "Description",
         *,
         label_column: str,
-        learn: Literal["classes", "numbers"] | None = None,
-        model: Literal["trees", "network"] | None = None,
+        learn: Literal["classes", "numbers", "counts"] | None = None,
+        model: Literal["trees", "regression", "network"] | None = None,
     ) -> Path:
         """Generate a task for the described tables, as an import does for its files, and return its file.
 
         Args:
             task: The task's name, for `NAME.py` in the current folder; or the file, which must not exist.
             description: The result of `describe`.
-            label_column: The column to predict.
-            learn: Whether its values are classes or numbers. Default: classes for words and for a few whole numbers.
-            model: Boosted trees or a network. Default: trees if all sites share `sums`.
+            label_column: The column to predict. If it has the times of the description's curves, the model is Cox's.
+            learn: What its values are. Default: classes for words and for a few whole numbers.
+            model: Boosted trees, a regression or a network. Default: trees if all sites share `sums`.
 
         Raises:
             UsageError: The task exists, or the column cannot be learned.
@@ -314,7 +314,7 @@ class Sites:
         categories: Mapping[str, Sequence[str]] | None = None,
         text_column: Sequence[str] | str = (),
         missing: Sequence[str] = (),
-        model: Literal["trees", "network"] | None = None,
+        model: Literal["trees", "regression", "network"] | None = None,
     ) -> Path:
         """Generate a task for tables from public values, and return its file.
 
@@ -328,7 +328,7 @@ class Sites:
             categories: The values of each column of words.
             text_column: The columns of free text.
             missing: Further texts that stand for a gap, such as `-999`.
-            model: Boosted trees or a network. Default: a network, which private runs need.
+            model: Boosted trees, a regression or a network. Default: a network, which private runs need.
 
         Raises:
             UsageError: The task exists, or the values do not describe the labels and at least one input.

@@ -11,13 +11,13 @@ from pathlib import Path
 from edgetrain.common.options import list_texts
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import Description, TaskSpec
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import Regression, Trees
 from edgetrain.contracts.sites.descriptions import MAX_TIME_STEP, MAX_WORD_LENGTH, MIN_TIME_STEP
 from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import propose_task_source
-from edgetrain.datasets.tables.label_survey import Learned
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.columns import Category
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.tasks.files.new_task import write_new
 from edgetrain.tasks.registry import choose_new_task_file
@@ -31,12 +31,14 @@ def choose_follow_up(
     Raises:
         UsageError: only one of the columns is known, or `time_step` is invalid or of no use.
     """
-    if spec is not None and spec.input_spec.event_column is not None:
+    event = None if event_column is None else EventColumn.parse(event_column)
+    if spec is not None and (own := EventColumn.find(spec.input_spec)) is not None:
         label_column = label_column or spec.labels[0]
-        event_column = event_column or spec.input_spec.event_column
-    if label_column is None and event_column is None and time_step is None:
+        is_another = event is not None and (event.codes or plain(event.name) != plain(own.name))
+        event = event if is_another else own
+    if label_column is None and event is None and time_step is None:
         return None
-    if label_column is None or event_column is None:
+    if label_column is None or event is None:
         raise UsageError(
             "survival curves need two columns: expected --label-column with the times, and --event-column with the "
             "events"
@@ -46,7 +48,7 @@ def choose_follow_up(
         raise UsageError(
             f"--time-step is {time_step!r}: expected a positive number in the unit of the times, such as 365"
         )
-    return FollowUp(label_column, event_column, time_step)
+    return FollowUp(label_column, event, time_step)
 
 
 def list_expected_words(spec: TaskSpec | None) -> dict[str, list[str]]:
@@ -85,21 +87,22 @@ def require_one_label(label_column: Sequence[str] | str) -> str:
 
 
 def write_task(
-    description: Description, file: Path, label_column: str, learn: Learned | None, model: str | None = None
+    description: Description, file: Path, label_column: str, learn: str | None, model: str | None = None
 ) -> list[str]:
     """Write the task, and return the reasons for its settings, as sentences for the user.
 
-    `learn` says whether the label column has classes or numbers, and `model` is the value of `--model`. With None, each
-    is chosen automatically.
+    `learn` says whether the label column has classes, numbers or counts, and `model` is the value of `--model`. With
+    None, each is chosen automatically.
 
     Raises:
         UsageError: the label column cannot be learned, or the file cannot be written.
     """
     source, reasons = propose_task_source(description, require_one_label(label_column), learn, model)
     write_new(file, source)
-    # A site's policy lists in `shares` what may leave the site. Trees send sums over examples, which it has to allow.
-    if model == Trees.name and not description.shares_sums:
+    # A site's policy lists in `shares` what may leave the site. Learners send sums, which it has to allow.
+    if model in (Trees.name, Regression.name) and not description.shares_sums:
+        needs = "Trees need" if model == Trees.name else "A regression needs"
         reasons.append(
-            "Trees need `sums` in each policy's shares. Owners are asked for that when they approve the program."
+            f"{needs} `sums` in each policy's shares. Owners are asked for that when they approve the program."
         )
     return reasons

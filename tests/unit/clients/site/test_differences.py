@@ -14,6 +14,7 @@ from edgetrain.contracts import Invitation, InvitedTask, Masks, SiteData, TallyQ
 from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import SitesFailed
+from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.sdk.sites.asking import Questions
 from edgetrain.sdk.sites.log import read_log
 from tests.helpers.sites.descriptions import by_name
@@ -92,7 +93,7 @@ def study(operator: Operator) -> Study:
 def test_three_sites_pool_and_may_be_asked_again(study: Study, has_peers, capsys):
     if has_peers:
         pin_all(study.operator)
-    asked = {"by": "arm", "follow_up": FollowUp("days", "death", 180)}
+    asked = {"by": "arm", "follow_up": FollowUp("days", EventColumn("death"), 180)}
     first = study.describe(**asked)
     assert (first.is_pooled, by_name(first)["bleeding"].words) == (True, {"0": 588, "1": 12})
     assert study.describe(by="sex").by == "sex"
@@ -292,6 +293,6 @@ def test_groups_that_differ_by_one_measured_person_leave_that_column_out(study: 
 
 def test_only_the_first_grid_that_is_coarse_enough_is_counted_exactly(study: Study):
     def is_rounded(step):
-        return study.describe(follow_up=FollowUp("days", "death", step)).survival.is_rounded
+        return study.describe(follow_up=FollowUp("days", EventColumn("death"), step)).survival.is_rounded
 
     assert [is_rounded(step) for step in (1, 365, 366, 365)] == [True, False, True, False]

@@ -15,13 +15,17 @@ from edgetrain.datasets.tables.described_options import FollowUp
 from edgetrain.datasets.tables.descriptions import propose_task_source
 from edgetrain.datasets.tables.survival_curves import compute_p_value
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.events import EventColumn
+from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.sdk.sites.description_files import save_description
 from edgetrain.sdk.sites.description_words import make_table
 from edgetrain.sdk.sites.tasks import choose_follow_up, list_expected_words
+from edgetrain.tasks.compiler.building import build_program
+from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.sites.descriptions import assert_true_figures, by_name, described, sites
 
-DEATHS = FollowUp("days", "death", 365)
+DEATHS = FollowUp("days", EventColumn("death"), 365)
 
 
 def trial(seed, rows=400):
@@ -180,9 +184,9 @@ def test_the_spellings_of_a_group_are_one_group(tmp_path):
         ({"by": "town"}, "no column town: expected --by with one of arm, days"),
         ({"by": "weight"}, "weight gives no groups, because it has numbers"),
         ({"by": "extra"}, "only 1 of 3 sites have the column extra"),
-        ({"follow_up": FollowUp("arm", "death")}, "arm gives no times, because it has words"),
-        ({"follow_up": FollowUp("death", "death")}, "it is the column of events"),
-        ({"follow_up": FollowUp("days", "arm")}, "arm gives no events, because it has drug"),
+        ({"follow_up": FollowUp("arm", EventColumn("death"))}, "arm gives no times, because it has words"),
+        ({"follow_up": FollowUp("death", EventColumn("death"))}, "it is the column of events"),
+        ({"follow_up": FollowUp("days", EventColumn("arm"))}, "arm has drug.*, and the event is unclear"),
     ],
 )
 def test_a_column_that_does_not_fit_its_option_is_refused(tmp_path, asked, message):
@@ -198,7 +202,7 @@ def test_times_on_the_grid_give_the_curves_and_the_test_of_lifelines(tmp_path):
         tmp_path,
         lambda frame, _: frame.assign(days=np.ceil(frame.days / 365)),
         by="arm",
-        follow_up=FollowUp("days", "death", 1),
+        follow_up=FollowUp("days", EventColumn("death"), 1),
     )
     drug, placebo = description.survival.curves
     assert [point.survival for point in drug.points] == [1, 0.78053, 0.63453, 0.48466, 0.38126, 0.31537]
@@ -241,7 +245,9 @@ def test_a_curve_is_hidden_if_a_site_has_too_few_events_to_send(tmp_path):
     assert not three(tmp_path, change, follow_up=DEATHS)[0].survival.curves[0].is_hidden
 
 
-@pytest.mark.parametrize(("column", "value", "message"), [("days", -3, "negative time"), ("death", 2, "the value '2'")])
+@pytest.mark.parametrize(
+    ("column", "value", "message"), [("days", -3, "negative time"), ("death", 2, "death has the values .*2")]
+)
 def test_a_site_refuses_impossible_follow_up(tmp_path, column, value, message):
     with pytest.raises(DataFileInvalid, match=message):
         three(tmp_path, lambda frame, _: frame.assign(**{column: [value, *frame[column][1:]]}), follow_up=DEATHS)
@@ -255,10 +261,48 @@ def test_p_values_are_those_of_scipy(degrees):
     )
 
 
+@pytest.mark.parametrize(
+    ("values", "given"), [(("alive", "dead"), "death"), ((1, 2), "death"), ((1, 0), "death=0"), (("b", "a"), "death=a")]
+)
+def test_events_are_read_as_a_survival_task_reads_them(tmp_path, values, given):
+    usual, _ = three(tmp_path / "usual", follow_up=DEATHS)
+    description, _ = three(
+        tmp_path,
+        lambda frame, _: frame.assign(death=np.array(values)[frame.death]),
+        follow_up=choose_follow_up(None, "days", given, 365),
+    )
+    assert description.survival.curves == usual.survival.curves
+    (tmp_path / "stay.py").write_text(propose_task_source(description, "days", None, "regression")[0])
+    spec = build_program(get_task(str(tmp_path / "stay.py"))).spec
+    assert (spec.kind, find_columns(spec).names) == ("survival", ("arm", "age", "weight"))
+    event = choose_follow_up(spec, None, None, None).event
+    assert [event.interpret(str(value)) for value in values] == [False, True]
+
+
+def test_codes_cannot_single_out_a_third_value(tmp_path):
+    with pytest.raises(DataFileInvalid, match="expected one for an event, and one for a censored row"):
+        three(
+            tmp_path,
+            lambda frame, _: frame.assign(death=[2, *frame.death[1:]]),
+            follow_up=choose_follow_up(None, "days", "death=1,2", 365),
+        )
+
+
+def test_a_description_gives_a_regression_that_marks_all_gaps(tmp_path):
+    def change(frame, seed):
+        visits = np.random.default_rng(seed).geometric(0.3, len(frame)).clip(1, 12) - 1
+        return frame.assign(visits=visits, cause=frame.arm.where(frame.age > 70))
+
+    source, reasons = propose_task_source(three(tmp_path, change)[0], "visits", None, "regression")
+    assert "counts=True" in source
+    assert source.count("gaps=True") == 5
+    assert any("cause is left out, because most of its cells are empty" in reason for reason in reasons)
+
+
 def test_a_survival_task_names_its_own_columns():
     spec = SPEC.model_copy(update={"labels": ("days",), "input_spec": SPEC.input_spec.changed(event_column="death")})
-    assert choose_follow_up(spec, None, None, None) == FollowUp("days", "death")
-    assert choose_follow_up(spec, None, "relapse", 30) == FollowUp("days", "relapse", 30)
+    assert choose_follow_up(spec, None, None, None) == FollowUp("days", EventColumn("death"))
+    assert choose_follow_up(spec, None, "relapse", 30) == FollowUp("days", EventColumn("relapse"), 30)
     assert choose_follow_up(SPEC, None, None, None) is None
 
 
