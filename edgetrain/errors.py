@@ -448,6 +448,7 @@ RefusalCode = Literal[
     "unconfirmed",
     "rate",
     "shares",
+    "groups",
     "version",
     "data",
     "failed",

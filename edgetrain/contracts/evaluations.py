@@ -12,6 +12,7 @@ from edgetrain.contracts.assessment import ClassCounts, TestedBy
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.quality import BoxCounts
 from edgetrain.contracts.round_metrics import ClientEvaluation
+from edgetrain.contracts.subgroups import Subgroups
 from edgetrain.contracts.verdicts import Comparison, Verdict
 from edgetrain.notes import Note
 
@@ -44,6 +45,7 @@ class Evaluation(Document):
     )
     measured_by: tuple[str, ...] = Field(default=(), description="The sites or devices whose examples are included.")
     clients: tuple[ClientEvaluation, ...] = Field(default=(), description="The sites that share their own metrics.")
+    subgroups: Subgroups | None = optional("With `by`: the results in each group of that column.")
     # The judgement of how good the model is.
     verdict: Verdict
     notes: tuple[str, ...] = Field(default=(), description="The rows, files, sites and devices that were left out.")

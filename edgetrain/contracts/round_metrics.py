@@ -24,6 +24,7 @@ from edgetrain.contracts.pauses import Pause
 from edgetrain.contracts.private_results import PrivateResults
 from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunctions
+from edgetrain.contracts.subgroups import Subgroups
 from edgetrain.contracts.tasks import Thresholds
 
 #: The most clients, and the most reasons, that a remark lists.
@@ -218,6 +219,7 @@ class ReportedRound(Contract):
     doubt_score: float | None = optional()
     findings: Findings | None = optional("What a detector's score threshold gives, if it may be published.")
     assessment: Assessment | None = optional("What the tallies show about another model that may be published.")
+    subgroups: Subgroups | None = optional("In a run without rounds that has `by`.")
     # Sentences on why the figures may not hold for new examples.
     caveats: Caveats = ()
     omissions: Omissions | None = optional("What sites or devices have left out. Missing if that is unknown.")

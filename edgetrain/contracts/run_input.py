@@ -234,6 +234,11 @@ class RunInput(Contract):
     compared_with: int | None = optional(
         "In a run without rounds: measure only on the imported test examples that are new to this version, too.", ge=1
     )
+    by: str | None = optional(
+        "In a run without rounds: also measure each group of this input column. `age=50,65` names bands.",
+        min_length=1,
+        max_length=1000,
+    )
     thresholds: dict[str, Probability] | None = optional(
         "By class: in place of those of the task, or of the version that is measured (docs/predictions.md#thresholds)."
     )

@@ -34,6 +34,7 @@ def make_parts(
     sources: Sources | None = None,
     later: npt.NDArray[np.bool_] | None = None,
     lines: Array | None = None,
+    group_cells: Array | None = None,
 ) -> Iterator[ClientPart]:
     """Check a client's examples, and yield its training and its test part, unless the other has all examples.
 
@@ -49,6 +50,7 @@ def make_parts(
         sources: Each example's source, whose examples stay on one side. By default these are the persons.
         later: Which examples are the last stretches of ordered data, if these are to be tested.
         lines: Each example's line in its file.
+        group_cells: Each example's value in the column by which an evaluation groups them.
 
     Raises:
         DataFileInvalid: the examples do not fit the task.
@@ -74,6 +76,7 @@ def make_parts(
                 files=take_rows(files, rows),
                 sources=take_rows(sources, rows),
                 lines=take_rows(lines, rows),
+                group_cells=take_rows(group_cells, rows),
             )
 
 

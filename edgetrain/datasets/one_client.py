@@ -111,6 +111,20 @@ class ClientExamples:
         members = self._test_members
         return self.test_people if members is None else min(self.test_people, len(np.unique(members)))
 
+    def weigh_test_people(self) -> Array:
+        """Return the part of a person that each test example is. All together are at most `test_group`."""
+        parts = np.ones(len(self.test_x))
+        for people in (self.test_persons, self._test_members):
+            if people is not None:
+                _, person, rows = np.unique(people, return_inverse=True, return_counts=True)
+                parts = np.minimum(parts, 1 / rows[person])
+        return parts
+
+    def select_tests(self, kept: Mask) -> "ClientExamples":
+        """Return a copy with only the test examples that the mask `kept` marks."""
+        trains = np.arange(len(self.x) + len(kept)) < len(self.x)
+        return self.redivide(trains, np.concatenate([~trains[: len(self.x)], kept]))
+
     def split_off_test(self, held: Mask) -> "ClientExamples":
         """Return a copy whose test set is the training examples that the mask `held` marks."""
         none = np.zeros(len(self.test_x), np.bool_)

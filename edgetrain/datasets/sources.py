@@ -79,6 +79,7 @@ class ClientPart:
         files: The path of each example's file, at least if they were read for an owner.
         sources: A key for each example that those of one source share, such as a patient's visits or a clip's frames.
         lines: For an owner's tables: each example's line in its file, or an array with the lines of each window.
+        group_cells: For an evaluation by subgroup: each example's value in that column.
     """
 
     client: str
@@ -92,6 +93,7 @@ class ClientPart:
     files: npt.NDArray[Any] | None = None
     sources: npt.NDArray[np.int64] | None = None
     lines: npt.NDArray[Any] | None = None
+    group_cells: npt.NDArray[Any] | None = None
 
     @property
     def split(self) -> str:

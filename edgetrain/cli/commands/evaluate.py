@@ -50,6 +50,14 @@ def evaluate(
         typer.Option(metavar="SECONDS", help="Time to wait for devices or sites.", show_default="300; 960 for sites"),
     ] = None,
     threshold: ThresholdOption = None,
+    by: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="COLUMN",
+            help="Also measure each group of this column. Numbers get bands, which age=50,65,80 names.",
+            show_default=False,
+        ),
+    ] = None,
     force: Annotated[
         bool, typer.Option("--force", help="Measure a private version without noise. It has no epsilon afterwards.")
     ] = False,
@@ -65,13 +73,16 @@ def evaluate(
     """
     # With data options, `--data` becomes one of them. Otherwise it is a plain path, or None if it was not given.
     files = replace(options, files=data) if options.given() else data
+    column, *others = by or [None]
+    if others:
+        raise UsageError("--by is given several times: expected one column for each evaluation")
     if is_model_folder(model):
         from edgetrain.sdk.models.evaluating import evaluate as evaluate_folder
 
         if files is None or version or sites or devices or secure_aggregation is not None or device_wait or force:
             raise UsageError(f"{model} is a folder: expected only labelled files of this machine, as by --data")
         with showing_progress(console.note):
-            document = evaluate_folder(model, files, thresholds=threshold or None)
+            document = evaluate_folder(model, files, thresholds=threshold or None, by=column)
     else:
         with naming_missing_folder(model):
             document = deployment.evaluate(
@@ -83,6 +94,7 @@ def evaluate(
                 secure_aggregation=secure_aggregation,
                 device_wait_seconds=device_wait,
                 thresholds=threshold or None,
+                by=column,
                 force=force,
             )
     if as_json:

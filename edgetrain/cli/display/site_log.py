@@ -224,6 +224,8 @@ def _describe_sent(record: "AuditRecord") -> str:
     if result.tally is not None:
         # A masked tally has a `seed` for the mask keeper, or the `context` of its masks among peers.
         parts.append("masked tally" if result.tally.seed or result.tally.context else "unmasked tally")
+        if record.about is not None and record.about.terms is not None and record.about.terms.groups is not None:
+            parts.append(f"tallies by {record.about.terms.groups.column}")
         if result.tally.omissions is not None:
             parts.append("counts of left-out examples")
         if result.tally.supplement is not None:

@@ -16,6 +16,7 @@ from edgetrain.common.text.printable import shortened
 
 if TYPE_CHECKING:
     from edgetrain.contracts.evaluations import Evaluation
+    from edgetrain.contracts.subgroups import Subgroups
     from edgetrain.contracts.verdicts import Verdict
 
 #: The most classes and clients that get a line.
@@ -59,6 +60,16 @@ def note_trades(verdict: "Verdict | None") -> None:
             console.note("  " + "  ".join(aligned).rstrip())
 
 
+def _show_subgroups(results: "Subgroups") -> None:
+    from edgetrain.models.evaluation.subgroup_tables import tabulate_subgroups
+
+    table = tabulate_subgroups(results)
+    console.result(f"{table.title}:")
+    console.table(table.columns, table.rows, right=[name for name in table.columns[1:] if name not in ("of", "remark")])
+    for note in table.notes:
+        console.note(note)
+
+
 def show_evaluation(evaluation: "Evaluation") -> None:
     """Print the results of a version that was measured without training, and their verdict."""
     from edgetrain.common.text.figures import counted
@@ -69,6 +80,8 @@ def show_evaluation(evaluation: "Evaluation") -> None:
     console.result(f"{model}: {scores.listed(evaluation.metrics, evaluation.metrics_deviation, ())}")
     for client in evaluation.clients:
         console.result(f"  {client.client}: {scores.listed(client.metrics, None, ())}")
+    if evaluation.subgroups is not None:
+        _show_subgroups(evaluation.subgroups)
     note_verdict(evaluation.verdict, by_class=True)
     note_trades(evaluation.verdict)
     # `clients` has the sites that share their own metrics. Without them, the verdict's weakest clients are shown.

@@ -64,6 +64,11 @@ def sides_begun(task: str) -> str:
     return f"{keys.STATES_PREFIX}{task}.begun"
 
 
+def shown_groups(task: str) -> str:
+    """Return the prefix of the record of the test examples' groups whose results have left. The worker keeps it."""
+    return f"{keys.STATES_PREFIX}{task}.groups/"
+
+
 def unrecorded_training(task: str) -> str:
     """Return the key of what the audit log said about a task's training when that record began."""
     return f"{IDENTITY}unrecorded/{task}.json"

@@ -67,6 +67,8 @@ def check_work(
     needs_question = terms.work == "tally"
     if needs_model != (training is not None) or needs_question != (terms.question is not None):
         raise WorkRefused(f"the ticket does not have the parts of the work {terms.work}", code="task")
+    if terms.groups is not None:
+        _check_groups(policy, terms)
     check_peers(policy, terms, training)
     if program is not None:
         check_program(rules, terms.task, program, control)
@@ -77,6 +79,15 @@ def check_work(
     # `terms.masks` are for a tally, and `training.masks` for an update. Either states the fewest clients in a sum.
     _check_terms(rules, terms, terms.masks or (None if training is None else training.masks))
     return rules
+
+
+def _check_groups(policy: SitePolicy, terms: SiteTerms) -> None:
+    """Check that results by group are asked of an evaluation, and that no privacy budget has to cover them."""
+    if terms.work != "evaluate":
+        raise WorkRefused(f"the work {terms.work} has no results by group", code="task")
+    for budget in ("max_example_epsilon", "max_epsilon"):
+        if getattr(policy, budget) is not None:
+            raise WorkRefused(f"results by group are exact, which {budget} cannot cover", code="noise")
 
 
 def require_task_policy(policy: SitePolicy, task: str, control: Collection[str]) -> TaskPolicy:

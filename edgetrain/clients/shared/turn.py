@@ -25,6 +25,7 @@ from edgetrain.clients.shared.data import name_test_unit
 from edgetrain.clients.shared.drawing import SecretOrder, check_sample, draw_training_sample
 from edgetrain.clients.shared.handing_over import describe_update, parse_spec
 from edgetrain.clients.shared.omissions import count_omissions
+from edgetrain.clients.shared.subgroups import tally_groups
 from edgetrain.clients.shared.weighted_tests import drop_weightless_tests, pool_test_weights
 from edgetrain.common.array_types import Int64
 from edgetrain.common.delivery import NO_FILES, Delivery
@@ -197,9 +198,20 @@ class Turns:
             personal = state_files.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
             shares_omissions = model.wants_omissions and not has_budget and not wants_noisy_tally(order.terms)
             omissions = count_omissions(examples, model.terms, allowed) if shares_omissions else None
+            model_weights = drop_auxiliary_tensors(base)
+            by_group = partial(tally_groups, self._store, program, model_weights, order.terms, allowed, note)
             try:
                 result, tested = _measure_exactly(
-                    program, base, personal, examples, omissions, order, allowed, note, constant_box=self._constant_box
+                    program,
+                    base,
+                    personal,
+                    examples,
+                    omissions,
+                    order,
+                    allowed,
+                    note,
+                    by_group,
+                    constant_box=self._constant_box,
                 )
             except ModelDiverged as error:
                 note(f"No metrics are shared: {error}")
@@ -326,10 +338,13 @@ def _measure_exactly(
     order: SiteOrder,
     allowed: TaskPolicy,
     note: Callable[[str], None],
+    by_group: Callable[[ClientExamples], Int64],
     *,
     constant_box: bool,
 ) -> tuple[SiteResult, int]:
     """Measure the global model on the test set, and in a personalised run also the client's own model.
+
+    `by_group` returns the tallies of the test set's groups, if the order has any.
 
     Returns:
         What the policy lets the client share, and the number of test examples. Both are empty if the test set has fewer
@@ -375,6 +390,7 @@ def _measure_exactly(
     shared_tally = None
     if "metrics" in allowed.shares:
         counts, supplement = tallies.split_supplement(program.spec, tally, constant_box=constant_box)
+        counts = np.concatenate([counts, by_group(examples)])
         is_wanted = order.model is not None and order.model.wants_supplement
         histogram = None
         # With `wants_noisy_tally`, the caller replaces this tally.

@@ -18,10 +18,7 @@ def drop_weightless_tests(examples: ClientExamples) -> ClientExamples:
     weights = examples.test_y.get(SAMPLE_WEIGHT)
     if weights is None or weights.all():
         return examples
-    trains = np.arange(len(examples.x) + len(weights)) < len(examples.x)
-    tests = ~trains
-    tests[len(examples.x) :] = weights.reshape(len(weights), -1).any(1)
-    return examples.redivide(trains, tests)
+    return examples.select_tests(weights.reshape(len(weights), -1).any(1))
 
 
 def pool_test_weights(examples: ClientExamples, min_group: int) -> ClientExamples:

@@ -50,7 +50,11 @@ REFUSALS: Final[dict[RefusalCode, str]] = {
         "it has lost the record of its spent privacy; its owner confirms what was spent with `edgetrain site confirm`"
     ),
     "rate": "it has reached its limit of rounds for today",
-    "shares": "its policy does not share this; a learner's run needs `sums` in its shares",
+    "shares": "its policy does not share this; a learner's run, or an AUC by group, needs `sums` in its shares",
+    "groups": (
+        "its test set has changed by fewer people than its min_group since it was measured by group, "
+        "so the difference would show them; repeat this when more rows have changed"
+    ),
     "version": "its version of Edgetrain does not know this work; its owner has to upgrade it",
     "data": "its data cannot be used for this task; its owner finds the cause with `edgetrain site log`",
     "failed": "the work has failed; its owner finds the cause with `edgetrain site log`",

@@ -22,6 +22,7 @@ from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.sites.answers import SiteOutcome, SiteResult, SiteWork
 from edgetrain.contracts.sites.declarations import SiteDeclaration, Spending
 from edgetrain.contracts.sites.descriptions import TallyQuestion
+from edgetrain.contracts.subgroups import Grouping
 from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.tickets import OpenRound, StoredFile, TaskFile, Ticket, TicketId, UpdateOffer
 from edgetrain.contracts.training_settings import ClientSettings
@@ -132,6 +133,7 @@ class SiteTerms(Contract):
     masks: Masks | PeerMasks | None = optional("How to mask a tally. Its nonce differs from that of updates.")
     question: TallyQuestion | None = optional("For the work `tally`.")
     alone: Alone | None = optional("For the work `evaluate`.")
+    groups: Grouping | None = optional("For the work `evaluate`: the groups whose tallies follow that of the test set.")
 
     def has_same_work(self, other: "SiteTerms") -> bool:
         """Return whether both terms ask for the same answer, that is, are equal except for `alone`."""

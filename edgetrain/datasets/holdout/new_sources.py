@@ -103,4 +103,5 @@ def select_examples(part: ClientPart, kept: Mask) -> ClientPart:
         persons=take_rows(part.persons, kept),
         files=take_rows(part.files, kept),
         sources=take_rows(part.sources, kept),
+        group_cells=take_rows(part.group_cells, kept),
     )

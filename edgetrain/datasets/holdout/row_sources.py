@@ -49,7 +49,7 @@ TRIED_SHARES: Final = 5
 #: Later rows have a class if its share of them is within this factor of its share of all rows.
 MAX_IMBALANCE: Final = 3
 #: The fields of `ClientRows` that have an entry for each row.
-BESIDE_ROWS: Final = ("times", "persons", "files", "sources", "later", "lines")
+BESIDE_ROWS: Final = ("times", "persons", "files", "sources", "later", "lines", "group_cells")
 
 
 @dataclass(frozen=True)
@@ -62,6 +62,7 @@ class ClientRows:
         sources: each row's source. A reader gives only ids.
         later: which rows are the last stretches, if these are tested.
         lines: each row's line in its file, for an owner.
+        group_cells: each row's value in the column by which an evaluation groups them.
         has_keys: whether the parts of this data set have keys, since either all have them, or none.
     """
 
@@ -75,6 +76,7 @@ class ClientRows:
     sources: Sources | None = None
     later: Mask | None = None
     lines: Array | None = None
+    group_cells: Array | None = None
     has_keys: bool = False
 
     def select(self, rows: Array) -> "ClientRows":
@@ -85,7 +87,7 @@ class ClientRows:
 
     def split(self, task: Task, hold_out: HoldOut, sides: Sides) -> Iterator[ClientPart]:
         """Yield the training and the test part."""
-        beside = self.persons, self.files, self.sources, self.later, self.lines
+        beside = self.persons, self.files, self.sources, self.later, self.lines, self.group_cells
         for part in make_parts(task, self.client, self.where, self.examples, hold_out, sides, *beside):
             if self.has_keys and part.sources is None:
                 yield replace(part, sources=hash_rows(part.x).view(np.int64))

@@ -50,6 +50,7 @@ class TableOptions:
         texts: the columns of free text.
         sources: the column of the rows' sources, or `NO_SOURCES`. By default it is searched.
         label_columns: the columns that are learned, if the user has named several. `label_column` is then None.
+        group_column: the column by which an evaluation groups the rows.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -64,6 +65,7 @@ class TableOptions:
     texts: tuple[str, ...] = ()
     sources: str | None = None
     label_columns: tuple[str, ...] = ()
+    group_column: str | None = None
 
     def with_labels(self, names: Sequence[str]) -> Self:
         """Return the options with these label columns, of which there may be none, one or several."""

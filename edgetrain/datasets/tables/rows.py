@@ -49,6 +49,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
 from edgetrain.inputs.tables.examples import describe_skipped
+from edgetrain.inputs.tables.group_rows import read_group_cells
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import describe_unknown_categories
 from edgetrain.inputs.tables.warehouses import read_stored_table
@@ -197,6 +198,9 @@ class TableSource(ClientSource):
         self.tests_latest = sources.tests_latest
         if sources.has_ids:
             findings.remarks.drop(describe_skipped(sources.column))
+        for name in self._encoder.list_first_names() if options.group_column else ():
+            if plain(name) == plain(options.group_column or ""):
+                findings.remarks.drop(describe_skipped(name))
         self.notes = [*findings.remarks.sentences(), *sources.describe(), *differences.sentences(), *copies]
 
     def list_columns(self) -> Sequence[str]:
@@ -249,6 +253,8 @@ class TableSource(ClientSource):
                     files = encoded.table.find_parts()
                 where = encoded.table.where
                 rows = ClientRows(client, where, encoded.examples, times, persons=encoded.persons, files=files)
+                if (by := self._tables.options.group_column) is not None:
+                    rows = replace(rows, group_cells=read_group_cells(encoded.table, by, self._form.columns))
                 yield encoded, rows if files is None else replace(rows, lines=encoded.table.lines)
             for remark, place in encoded.table.notes:
                 findings.remarks.name(remark, place)

@@ -191,6 +191,7 @@ def describe_run_evaluation(
             "has_own_test_set": any(has_code(caveat, "own_test_set") for caveat in caveats),
             "measured_by": (*reported.sites, *reported.devices),
             "clients": reported.clients,
+            "subgroups": reported.subgroups,
             # The run has a single result, so the history can add only the remark on the weakest client.
             "verdict": add_history(verdict, [Measured(reported.metrics)], reported.spread),
         }

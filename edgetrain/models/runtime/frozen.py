@@ -35,6 +35,7 @@ from edgetrain.models.runtime.metrics.assessing import assess_answers, note_unwe
 from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.paired import SourcedAnswers
+from edgetrain.models.runtime.metrics.subgroups import ModelAnswers
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.models.runtime.stored_examples import NOTHING_BESIDE, Beside, require_weight, weigh_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -59,6 +60,8 @@ class Measured:
     caveats: tuple[str, ...] = ()
     #: For a paired comparison, if the examples have sources and one answer each.
     sourced: SourcedAnswers | None = None
+    #: For the results by subgroup, if the examples have one answer each.
+    answers: ModelAnswers | None = None
 
 
 def measure(
@@ -219,7 +222,9 @@ def measure_answers(
         and (sources := find_sources(spec, len(y), beside, clients, owners)) is not None
     ):
         sourced = SourcedAnswers(metrics, scored_spec, scored, y, own, beside, sources)
-    return Measured(metrics, by_class, assessment=note_unweighted(assessment, spec, metrics), sourced=sourced)
+    of_rows = None if spec.steps or counted is not None else ModelAnswers(scored_spec, y, scored, beside, clients, own)
+    assessment = note_unweighted(assessment, spec, metrics)
+    return Measured(metrics, by_class, assessment=assessment, sourced=sourced, answers=of_rows)
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None, *, in_place: bool = False) -> Array:

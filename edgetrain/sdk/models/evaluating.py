@@ -29,12 +29,14 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
+from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.errors import UsageError
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.logs.spec import LOGS
+from edgetrain.inputs.tables.grouping import require_rows
 from edgetrain.inputs.tables.matching import match_classes
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.centres import MIN_SCORE
@@ -48,6 +50,7 @@ from edgetrain.models.inference.outliers import describe_outliers
 from edgetrain.models.runtime.frozen import Measured, measure, measure_answers, measure_detections
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
 from edgetrain.models.runtime.metrics.paired import SourcedAnswers
+from edgetrain.models.runtime.metrics.subgroups import ask_program, judge_groups
 from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
@@ -86,6 +89,7 @@ def evaluate(
     data: LabelledLike | None = None,
     *,
     thresholds: ThresholdsLike | None = None,
+    by: str | None = None,
     **options: Unpack[EvaluateOptions],
 ) -> EvaluationDocument:
     """Measure a model on labelled data, on this machine. If the files have their own test part, only that is used.
@@ -95,6 +99,7 @@ def evaluate(
             A trainer's file has to be in the current folder.
         data: A folder or a file in any format of an import, a DataFrame or one for each client, or `DataOptions`.
         thresholds: As in `edgetrain.predict`.
+        by: A column of the tables, for the result's `subgroups`. `"age=50,65"` names bands of numbers.
         **options: Those of `DataOptions` that name the data or say how to read them,
             such as `label_column` and `labels_from`.
 
@@ -107,7 +112,8 @@ def evaluate(
     trained = TrainedExamples.read_saved(folder, version)
     labelled = attach_options(data, options)
     # This wraps the one evaluation in a document. The check of `model.onnx` is already among its caveats.
-    return join_evaluations(evaluate_folder(version, labelled, folder, trained=trained, thresholds=thresholds)[0])
+    evaluation, *_ = evaluate_folder(version, labelled, folder, trained=trained, thresholds=thresholds, by=by)
+    return join_evaluations(evaluation)
 
 
 def evaluate_folder(
@@ -118,6 +124,7 @@ def evaluate_folder(
     trained: TrainedExamples | None = None,
     related: Sequence[TaskSpec] = (),
     thresholds: ThresholdsLike | None = None,
+    by: str | None = None,
 ) -> tuple[Evaluation, OnnxCheck | None, SourcedAnswers | None]:
     """Measure the version whose files are in a folder.
 
@@ -130,6 +137,7 @@ def evaluate_folder(
         related: The specs of the versions that are compared. The examples are labelled as for the first of them, and
             may also have classes of the others.
         thresholds: Thresholds that replace the version's own.
+        by: The column of the subgroups, if these are wanted.
 
     Returns:
         The evaluation; the result of checking a trainer's `model.onnx`, if that was done; and the answers, if they can
@@ -154,12 +162,15 @@ def evaluate_folder(
         rare = None if manifest is None else find_rare_class(manifest)
         spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
         published = None  # it was measured with the version's own thresholds, and so is not comparable
+    if by is not None:
+        require_rows(spec)
     onnx_check = None
     measured = None
+    answers = None
     trained = trained or TrainedExamples()
     is_for_new_clients = manifest is not None and is_tested_on_clients(manifest)
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
-        files = read_labelled(spec, related, data, trained, is_for_new_clients=is_for_new_clients)
+        files = read_labelled(spec, related, data, trained, is_for_new_clients=is_for_new_clients, by=by)
         notes = [*files.notes]
         x = as_array(files.x)
         # For windows of logs, the histograms of the version's test examples can reveal a wrong unit or sign.
@@ -189,7 +200,7 @@ def evaluate_folder(
         if isinstance(program, SelfTrainingProgram) and spec.reads_own_data:
             files = read_own_data(program, data)
         else:
-            files = read_labelled(program.spec, related, data, trained, is_for_new_clients=is_for_new_clients)
+            files = read_labelled(program.spec, related, data, trained, is_for_new_clients=is_for_new_clients, by=by)
         notes = [*files.notes]
         # The score from which a detection counts. Other kinds of tasks ignore it.
         min_score = (manifest and manifest.lineage.min_score) or MIN_SCORE
@@ -198,6 +209,8 @@ def evaluate_folder(
         if match_classes(spec, files.spec).is_same:
             metrics, quality, examples = _measure_program(program, weights, files, min_score)
             quality = add_caveats(quality, _describe_own_labels(spec, version, related))
+            if by is not None:
+                answers = ask_program(program, weights, as_array(files.x), files.y, files.clients)
             # A trainer's exported `model.onnx` is compared with the trainer itself on these examples.
             if isinstance(trainer := program, TrainerProgram):
                 onnx_check = measure_onnx(
@@ -218,6 +231,10 @@ def evaluate_folder(
     evaluation = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )
+    answers = answers if measured is None else measured.answers
+    if files.groups is not None and answers is not None:
+        subgroups = judge_groups(answers, main_metric(metrics, len(spec.labels)), files.groups)
+        evaluation = evaluation.model_copy(update={"subgroups": subgroups})
     if not trained.is_checked:
         verdict = evaluation.verdict.model_copy(update={"summary": f"{evaluation.verdict.summary} {UNCHECKED}"})
         evaluation = evaluation.model_copy(update={"verdict": verdict})

@@ -32,7 +32,10 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
+from edgetrain.inputs.tables.group_rows import GroupedRows, group_cells
+from edgetrain.inputs.tables.grouping import parse_by
 from edgetrain.inputs.tables.matching import match_names
+from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.models.runtime.own_data import Inputs, Reader, as_array
 from edgetrain.models.runtime.programs import SelfTrainingProgram
 from edgetrain.models.runtime.stored_examples import FILE_CLIENTS, name_beside, require_weight
@@ -59,6 +62,7 @@ class LabelledExamples:
         notes: what the reader has remarked.
         owners: each example's client, if there are several.
         clients: the number of each example's client, if whole clients are the sources.
+        groups: each example's subgroup, if these are wanted.
     """
 
     spec: TaskSpec
@@ -67,6 +71,7 @@ class LabelledExamples:
     notes: Sequence[str]
     owners: Sequence[str] = ()
     clients: Sequence[int] = ()
+    groups: GroupedRows | None = None
 
     @property
     def labels(self) -> Array:
@@ -81,16 +86,19 @@ def read_labelled(
     trained: TrainedExamples,
     *,
     is_for_new_clients: bool,
+    by: str | None = None,
 ) -> LabelledExamples:
     """Read the examples for the version `own`, with the classes of all `related` versions that are compared.
 
     `is_for_new_clients` is whether the version was tested on whole clients. Those of the files are then the sources.
+    `by` names the column of the subgroups.
     """
     # Only versions that answer in the same form can share labels. One whose trainer reads its own data is left out.
     alike = (one for one in (*related, own) if (one.kind, one.steps) == (own.kind, own.steps))
     first, *others = [one for one in alike if not one.reads_own_data]
     spec = _merge_labels(own, first, others)
     folder = _open(data, make_reader_task(spec))
+    folder = folder if by is None else _keep_column(folder, spec, parse_by(by)[0])
     parts, notes, owners = _read_parts(spec, folder, trained)
     x = np.concatenate([part.x[:] for part in parts])
     spec, labels = _drop_absent_classes(spec, np.concatenate([part.y for part in parts]), len(first.labels))
@@ -98,6 +106,10 @@ def read_labelled(
     y = {spec.y[0].name: labels} | {name: np.concatenate([one[name] for one in beside]) for name in beside[0]}
     require_weight(y)
     examples = LabelledExamples(spec, x, y, notes, owners)
+    if by is not None:
+        column, cuts = parse_by(by)
+        cells = np.concatenate([part.group_cells for part in parts if part.group_cells is not None])
+        examples = replace(examples, groups=group_cells(column, cells, cuts))
     option = folder.options.hold_out.sources
     if not owners or option == NO_SOURCES:
         return examples
@@ -105,6 +117,18 @@ def read_labelled(
     if option is None and (is_for_new_clients or _are_sources(examples, numbers)):
         return replace(examples, clients=numbers.tolist())
     return replace(examples, y={**y, FILE_CLIENTS: numbers})
+
+
+def _keep_column(folder: Folder, spec: TaskSpec, column: str) -> Folder:
+    """Return the folder with options by which each example keeps its cell in a column."""
+    task = make_reader_task(spec)
+    if folder.choose_kind(task) is not TABLES:
+        raise UsageError(
+            f"--by needs examples that are rows of a table, which those of task {spec.task} are not: "
+            "measure each group's files by themselves"
+        )
+    options = replace(folder.options, tables=replace(folder.options.tables, group_column=column))
+    return Folder(folder.path, options, folder.frames)
 
 
 def _are_sources(examples: LabelledExamples, clients: Array) -> bool:

@@ -23,6 +23,7 @@ from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.grouping import parse_by
 from edgetrain.models.evaluation.evaluations import join_evaluations
 from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
@@ -55,11 +56,12 @@ def evaluate_versions(
     data: LabelledLike | None,
     where: Mapping[str, Any],
     thresholds: ThresholdsLike | None = None,
+    by: str | None = None,
 ) -> EvaluationDocument:
     """Measure one version, or two to compare them: on `data` of this machine, or else in a run for each.
 
     A `version` is a number, `live`, or None for the newest. `where` has the fields of a run's input that the user has
-    given, such as `sites`. `thresholds` replace those of the versions.
+    given, such as `sites`. `thresholds` replace those of the versions. `by` names the column of the subgroups.
     """
     numbers: list[Any] = [*version] if isinstance(version, list | tuple) else [version]
     if "live" in numbers:
@@ -84,6 +86,9 @@ def evaluate_versions(
         spec = require_own_spec(session.federation.models, manifests[0])
         thresholds = name_chosen_thresholds(spec, thresholds, find_rare_class(manifests[0]))
         where = {**where, "thresholds": thresholds}
+    if by is not None:
+        parse_by(by)
+        where = {**where, "by": by}
     if data is None:
         places = [where] * len(manifests)
         if len(manifests) > 1:
@@ -98,7 +103,7 @@ def evaluate_versions(
 
     # The examples are labelled as for the first of these, and may also have classes of the others.
     related = _read_specs(session.federation.models, manifests)
-    measure = partial(_evaluate_here, session, task=task, data=data, related=related, thresholds=thresholds)
+    measure = partial(_evaluate_here, session, task=task, data=data, related=related, thresholds=thresholds, by=by)
     trained = [TrainedExamples.read(session.federation.data, session.federation.models, one) for one in manifests]
     first, answers = measure(manifests[0], trained[0])
     if len(manifests) == 1:
@@ -142,6 +147,7 @@ def _evaluate_here(
     data: LabelledLike,
     related: Sequence[TaskSpec],
     thresholds: ThresholdsLike | None,
+    by: str | None,
 ) -> tuple[Evaluation, "SourcedAnswers | None"]:
     """Download a version, and measure it on this machine. Its answers are returned if they have sources.
 
@@ -161,7 +167,7 @@ def _evaluate_here(
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         stage_version(session.federation, manifest, Path(folder))
         evaluation, check, answers = evaluate_folder(
-            Path(folder), data, exporter or Path(folder), file, trained, related, thresholds
+            Path(folder), data, exporter or Path(folder), file, trained, related, thresholds, by
         )
     try:
         if check is not None:

@@ -85,6 +85,7 @@ class RunMethods:
         secure_aggregation: bool | None = None,
         device_wait_seconds: int | None = None,
         thresholds: "ThresholdsLike | None" = None,
+        by: str | None = None,
         force: bool = False,
         **options: "Unpack[EvaluateOptions]",
     ) -> "EvaluationDocument":
@@ -100,6 +101,8 @@ class RunMethods:
                 was trained with masks, and if policies require it. Only False then lets them measure without.
             device_wait_seconds: How long the run waits for them.
             thresholds: As in `edgetrain.predict`.
+            by: A column, for the result's `subgroups`. `"age=50,65"` names bands of numbers.
+                Without `data`, it has to be an input of the model.
             force: Measure a private version on the clients' examples without noise. It has no epsilon afterwards.
             **options: The data options of `edgetrain.evaluate`.
 
@@ -115,7 +118,7 @@ class RunMethods:
         where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
         where |= {"device_wait_seconds": device_wait_seconds, "force": force or None}
         given = {name: value for name, value in where.items() if value is not None}
-        return evaluate_versions(self._session, task, version, attach_options(data, options), given, thresholds)
+        return evaluate_versions(self._session, task, version, attach_options(data, options), given, thresholds, by)
 
     def run(self, run_id: str) -> Run:
         """Return a run that was started before, in any way.

@@ -324,6 +324,8 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         f"their counts and sums {masked}",
         "loss": ", ".join(["the training loss", *(spec.trainer.train_metrics if spec and spec.trainer else ())]),
     }
+    if not noise and (spec is None or spec.input_spec.columns is not None):
+        sentences["metrics"] += f"; the same by an input column, for groups of at least {rules.min_group} {counted}"
     # Exact sums have no noise, so they are not listed for a site with a budget.
     if not noise:
         sums = "a learner's" if spec is None or spec.learner is None else f"{spec.learner.sums:,}"

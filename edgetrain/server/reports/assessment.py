@@ -19,8 +19,10 @@ from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.contracts.assessment import AnswerResults, Assessment, PlottedAnswers, Timeline, WorstExample
 from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.contracts.probabilities import Trade
+from edgetrain.contracts.subgroups import Subgroups
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.probabilities import TRADE_COLUMNS, list_trade_cells, name_trade
+from edgetrain.models.evaluation.subgroup_tables import tabulate_subgroups
 from edgetrain.server.reports import numbers, seen_images
 from edgetrain.server.reports.charts import Chart, Line, draw, draw_answers
 from edgetrain.server.reports.markup import Markup, element, table
@@ -28,6 +30,7 @@ from edgetrain.server.reports.sections import section, shown_of
 from edgetrain.server.reports.seen_images import ShownInput
 
 WORST_TITLE: Final = "Worst examples"
+SUBGROUPS_TITLE: Final = "Results by subgroup"
 #: The most rows in a table of classes or numbers, and the most input columns in the table of the worst examples.
 MAX_ROWS: Final = 250
 
@@ -99,6 +102,16 @@ def _draw_timeline(timeline: Timeline) -> Markup:
         x_title=timeline.unit,
     )
     return element("div", draw(chart, "chart-timeline"), class_="timeline")
+
+
+def build_subgroups(results: Subgroups | None) -> Markup | None:
+    """Build the section of an evaluation's results by subgroup, if it has any."""
+    if results is None:
+        return None
+    text = tabulate_subgroups(results)
+    figures = [place for place, name in enumerate(text.columns) if place and name not in ("of", "remark")]
+    notes = [element("p", note, class_="note") for note in text.notes]
+    return section("subgroups", SUBGROUPS_TITLE, table(text.title, text.columns, text.rows, numbers=figures), *notes)
 
 
 def title_of_examples(verdict: Verdict | None) -> str:

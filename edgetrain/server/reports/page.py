@@ -34,7 +34,7 @@ from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.redaction import redact_run
 from edgetrain.server.reports import baselines, client_tests, importance, numbers, sections, seen_images, verdict, work
-from edgetrain.server.reports.assessment import title_of_examples, worst_examples
+from edgetrain.server.reports.assessment import SUBGROUPS_TITLE, build_subgroups, title_of_examples, worst_examples
 from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
 from edgetrain.server.reports.devices import device_metrics
 from edgetrain.server.reports.markup import Markup, element
@@ -187,11 +187,16 @@ def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None,
     again = sections.section("again", "Measure again", work.command(evaluate_command(run_input)))
     parts = {
         "verdict": _how_good(facts, images),
+        "subgroups": build_subgroups(None if evaluation is None else evaluation.subgroups),
         "clients": _results_by_client(facts, images, command),
         "pictures": _images(facts, images, command),
         "again": again,
     }
-    titles = CONTENTS | {"pictures": title_of_examples(facts.verdict), "again": "Measure again"}
+    titles = CONTENTS | {
+        "pictures": title_of_examples(facts.verdict),
+        "subgroups": SUBGROUPS_TITLE,
+        "again": "Measure again",
+    }
     contents = {name: titles[name] for name, part in parts.items() if part is not None}
     has_images = bool(select_images(images or {}))
     return document(f"Run {facts.run_id}", heading, contents, [*parts.values()], has_images=has_images)

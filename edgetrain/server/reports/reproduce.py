@@ -91,6 +91,8 @@ def evaluate_command(run_input: RunInput) -> str:
         words += ["--sites", ",".join(run_input.sites)]
     elif run_input.devices:
         words += ["--devices", str(run_input.devices)]
+    if run_input.by is not None:
+        words += ["--by", run_input.by]
     if run_input.secure_aggregation is not None:
         words.append("--secure-aggregation" if run_input.secure_aggregation else OPT_OUT)
     return shlex.join(words)

@@ -32,12 +32,14 @@ from edgetrain.models.evaluation.verdicts import read_published_result
 from edgetrain.models.evaluation.worsening import judge_worsening
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.models.runtime.metrics.evaluation import detections_in
+from edgetrain.models.runtime.metrics.subgroups import ask_program
 from edgetrain.models.runtime.metrics.tallies import assess_on, metrics_on
 from edgetrain.models.runtime.programs import SelfTrainingProgram
 from edgetrain.models.runtime.stored_examples import Beside, decode_arrays
 from edgetrain.server.rounds.reported_metrics import sum_reports
 from edgetrain.server.rounds.run_thresholds import read_version_threshold
 from edgetrain.server.rounds.shared import RoundStores, list_caveats, read_run_index, read_spec, read_test_set
+from edgetrain.server.rounds.subgroups import judge_test_set
 from edgetrain.server.rounds.train_client import ProgramCache
 from edgetrain.server.state.fleet.attention import raise_attention
 from edgetrain.server.state.fleet.devices import DeviceStore
@@ -166,12 +168,14 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
         metrics = measured.metrics
         assessment = measured.assessment
         detections = measured.found
+        answers = measured.answers
     else:
         program = programs.get(stores, run.task, run.program_id, run.thresholds)
         assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
         model = weights.decode_as_views(
             read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
         )
+        answers = None if run.input.by is None else ask_program(program, model, x, y, clients)
         if spec.kind == "detection":
             metrics = {}
             assessment = None
@@ -181,6 +185,9 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
             detections = ()
             assessment = assess_on(program, model, x, y, metrics, clients, owners)
     if assessment is not None:
+        if run.input.by is not None and answers is not None:
+            subgroups = judge_test_set(spec, run.input.by, index, x, answers, assessment.metric)
+            result = result.model_copy(update={"subgroups": subgroups})
         assessment = add_source_kind(assessment, None if run.is_protected else index.source_kind)
         return result.model_copy(update={"metrics": metrics, "assessment": assessment})
     # Only a detector has no assessment. Its metrics and findings are computed from its detections.

@@ -28,6 +28,7 @@ from edgetrain.errors import MasksRefused
 from edgetrain.federated.sums.omissions import decode_omissions, hide_small_omissions
 from edgetrain.federated.sums.tallies import TallySum, sum_tallies
 from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.tables.grouping import plan_grouping
 from edgetrain.models.evaluation.kept_thresholds import set_thresholds
 from edgetrain.models.evaluation.private_results import describe_missing_histograms
 from edgetrain.models.runtime.metrics.evaluation import personal_spread_of, spread_of
@@ -39,6 +40,7 @@ from edgetrain.models.runtime.metrics.lacking_examples import (
 )
 from edgetrain.models.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
 from edgetrain.models.runtime.metrics.score_histograms import histogram_size, read_histogram
+from edgetrain.models.runtime.metrics.subgroup_tallies import GroupLayout, lay_out_groups
 from edgetrain.models.runtime.metrics.tallies import (
     Tally,
     assess_tally,
@@ -57,6 +59,7 @@ from edgetrain.server.rounds.participants.base import MetricReports
 from edgetrain.server.rounds.participants.measuring import wants_histogram, wants_metrics
 from edgetrain.server.rounds.run_thresholds import read_version_threshold, resolve_threshold
 from edgetrain.server.rounds.shared import RoundStores, read_spec
+from edgetrain.server.rounds.subgroups import note_wrong_examples, split_groups, take_groups
 from edgetrain.storage.base import find_record, write_record
 
 NO_SUPPLEMENT: Final = (
@@ -93,7 +96,9 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     from_devices = not run.input.sites
     is_final = reports.terms.work == "evaluate"
     has_histograms = is_final and wants_histogram(run, spec)
-    summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices, has_histograms=has_histograms)
+    slots = None if run.input.by is None else lay_out_groups(spec, plan_grouping(spec, run.input.by))
+    summed = _sum_valid_tallies(stores, spec, reports, slots, from_devices=from_devices, has_histograms=has_histograms)
+    summed, subgroups = take_groups(slots, summed)
     total = summed.total
     # Client -> why its tally is not in the sum. These are whole tallies, unlike the omissions.
     left_out = {**reports.left_out, **summed.left_out}
@@ -174,6 +179,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         doubt_score=doubt_score,
         findings=findings,
         assessment=assessment,
+        subgroups=note_wrong_examples(subgroups, wrong),
     )
 
 
@@ -221,17 +227,26 @@ def _get_measured_round(request: RoundRequest) -> int:
 
 
 def _sum_valid_tallies(
-    stores: RoundStores, spec: TaskSpec, reports: MetricReports, *, from_devices: bool, has_histograms: bool
+    stores: RoundStores,
+    spec: TaskSpec,
+    reports: MetricReports,
+    slots: GroupLayout | None,
+    *,
+    from_devices: bool,
+    has_histograms: bool,
 ) -> TallySum:
-    """Sum the tallies that do not contradict themselves.
+    """Sum the tallies that do not contradict themselves. With `slots`, those of groups follow each.
 
     If there is no usable sum, `total` is None and `why` has the reason.
     """
-    size = tally_size(spec, constant_box=from_devices)
+    size = tally_size(spec, constant_box=from_devices) + (0 if slots is None else slots.size)
     further = supplement_size(spec, constant_box=from_devices)
     cells = histogram_size(spec) if has_histograms else 0
 
     def find_tally_problem(tally: Tally) -> str | None:
+        if slots is not None:
+            counts, groups = split_groups(slots, tally)
+            return contradiction_in(spec, counts) or slots.find_contradiction(groups)
         if not from_devices and has_noise(spec, tally):
             return None  # counts with noise need not be consistent
         return contradiction_in(spec, tally, constant_box=from_devices)

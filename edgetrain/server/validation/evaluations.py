@@ -8,20 +8,23 @@ clients that Lambda functions would train, which the user sets as `cohort.lambda
 run's input, `index` describes the task's imported data, and `spec` is its `task.json`.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts import DataIndex, ProgramPointer, RunInput, RunRecord, TaskSpec
 from edgetrain.contracts.records import MeasuredAs
+from edgetrain.contracts.sites.declarations import SiteDeclaration
 from edgetrain.contracts.tasks import Thresholds
-from edgetrain.errors import InvalidRunInput
+from edgetrain.errors import InvalidRunInput, UsageError
+from edgetrain.inputs.tables.grouping import plan_grouping
 
 #: The fields that say what is measured and by whom. All others are about training.
 FIELDS: Final = frozenset(
     {"task", "rounds", "run_id", "base_version", "sites", "cohort", "clients_per_round", "secure_aggregation"}
     | {"min_clients", "device_goal", "device_wait_seconds", "over_select", "same_devices_as", "thresholds", "publish"}
-    | {"force", "compared_with"}
+    | {"force", "compared_with", "by"}
 )
 #: The alternative with which two of the messages below end.
 ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain evaluate --data`"
@@ -77,6 +80,32 @@ def check_evaluation(given: RunInput, index: DataIndex, spec: TaskSpec) -> None:
         )
     if not given.devices and not index.test_examples:
         raise InvalidRunInput(f"task {given.task!r} has no imported test set: expected sites or devices, {ON_FILES}")
+
+
+def check_groups(given: RunInput, spec: TaskSpec, declared: Mapping[str, SiteDeclaration]) -> None:
+    """Raise `InvalidRunInput` unless the run can measure the groups of `by`. `declared` is by site."""
+    if given.by is None:
+        return
+    if given.publish:
+        raise InvalidRunInput("by: expected none with publish: measure the new version afterwards")
+    if given.devices and not given.sites:
+        raise InvalidRunInput(
+            f"by: devices do not measure by group, because one device's groups are too small: use sites, {ON_FILES}"
+        )
+    if budgeted := [site for site, one in declared.items() if one.budget or one.has_site_budget]:
+        raise InvalidRunInput(
+            f"by: results by group are exact, which the privacy budget of {', '.join(budgeted)} cannot cover: "
+            f"use other sites, {ON_FILES}"
+        )
+    try:
+        grouping = plan_grouping(spec, given.by)
+        if given.sites:
+            # Only this check needs NumPy.
+            from edgetrain.models.runtime.metrics.subgroup_tallies import lay_out_groups
+
+            lay_out_groups(spec, grouping)
+    except UsageError as error:
+        raise InvalidRunInput(str(error)) from error
 
 
 def check_same_devices(given: RunInput, other: RunRecord | None, devices: tuple[str, ...]) -> None:

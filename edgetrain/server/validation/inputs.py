@@ -97,6 +97,8 @@ def check_input(run_input: RunInput) -> None:
         check_evaluation_input(run_input)
     elif run_input.force:
         raise InvalidRunInput("force: expected none, except in a run without rounds, which measures a version")
+    elif run_input.by is not None:
+        raise InvalidRunInput("by: expected none, except in a run without rounds: use `edgetrain evaluate --by`")
     check_publish(run_input)
     # This setting asks the devices of an earlier evaluation to measure again. An *evaluation* is a run of 0 rounds.
     if run_input.compared_with and (run_input.devices or not run_input.is_evaluation):

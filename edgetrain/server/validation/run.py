@@ -53,7 +53,7 @@ from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.context import RunContext
 from edgetrain.server.validation.data_and_program import other_model
 from edgetrain.server.validation.data_needs import check_clients, check_metrics, check_target, check_without_data
-from edgetrain.server.validation.evaluations import check_evaluation, check_same_devices
+from edgetrain.server.validation.evaluations import check_evaluation, check_groups, check_same_devices
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_input, parse_input
 from edgetrain.server.validation.known_tests import check_known_tests
@@ -213,6 +213,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         spec = plan.spec
         measured_as = plan.measured_as
         thresholds = plan.thresholds
+        check_groups(wanted, spec, declared)
     chosen = resolve_run_thresholds(context, wanted, base, spec)
     thresholds = chosen.thresholds or thresholds
     spec = set_thresholds(spec, chosen.thresholds)

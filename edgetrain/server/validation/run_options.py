@@ -382,6 +382,7 @@ class OtherRunOptions(TypedDict, total=False):
     cohorts: Sequence[Sequence[str]] | None
     same_devices_as: str | None
     compared_with: int | None
+    by: str | None
     publish: bool | None
     force: bool | None
     device_goal: int | None

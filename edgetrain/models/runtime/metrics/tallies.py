@@ -11,6 +11,7 @@ options add to it:
 - `constant_box`: a detector's tally also has the counts for its baseline. Only devices send these.
 - `detailed`: it also has the counts of each class, or the sums of each number, whichever metrics the task names. Such a
   tally is never sent.
+- `layout`: it has this layout in place of the task's, as the tally of a group does (`subgroup_tallies.py`).
 
 A forecast's tally always has the sums for its constant and its naive answers. That of a model with several heads has
 those for the constant answer of each.
@@ -118,6 +119,7 @@ def tally_of(
     constant_box: bool = False,
     detailed: bool = False,
     min_group: int = 1,
+    layout: Layout | None = None,
 ) -> Tally:
     """Return a model's tally on test examples; zeros if there are none, or only padding.
 
@@ -131,12 +133,13 @@ def tally_of(
         constant_box: whether a detector's tally has the counts for its baseline.
         detailed: whether it has the counts of each class, or the sums of each number.
         min_group: the fewest sources whose results the supplement sums up.
+        layout: replaces the task's.
 
     Raises:
         DataInvalid: examples or weights do not match `program.spec`.
         ModelDiverged: the loss or an answer is not finite, or is too large for a tally.
     """
-    layout = lay_out(program.spec, constant_box, detailed)
+    layout = layout or lay_out(program.spec, constant_box, detailed)
     has_weights = SAMPLE_WEIGHT in y and program.spec.kind != "detection"
     if not has_weights and SOURCES not in y:
         return _count_examples(program, weights, x, y, layout)
@@ -232,7 +235,13 @@ def _refusing_overflow(spec: TaskSpec) -> Iterator[None]:
 
 
 def metrics_of(
-    spec: TaskSpec, tally: Tally, *, only_defined: bool = False, constant_box: bool = False, detailed: bool = False
+    spec: TaskSpec,
+    tally: Tally,
+    *,
+    only_defined: bool = False,
+    constant_box: bool = False,
+    detailed: bool = False,
+    layout: Layout | None = None,
 ) -> dict[str, float]:
     """Return the metrics that `evaluate` would give for all examples of a tally or a sum; none without examples.
 
@@ -242,7 +251,7 @@ def metrics_of(
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    layout = lay_out(spec, constant_box, detailed)
+    layout = layout or lay_out(spec, constant_box, detailed)
     sums, rows = _weighted_sums(spec, layout, tally)
     with np.errstate(all="ignore"):  # sites report their tallies, so the counts may contradict one another
         values = {
@@ -280,7 +289,9 @@ def counted_metrics(
     return metrics_of(program.spec, tally, only_defined=True), examples_of(tally)
 
 
-def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:
+def contradiction_in(
+    spec: TaskSpec, tally: Tally, *, constant_box: bool = False, layout: Layout | None = None
+) -> str | None:
     """Return why no test examples can have this tally or sum of tallies, or None if it is possible.
 
     This catches faulty clients. A false tally that is plausible goes unnoticed.
@@ -289,7 +300,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
         return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
     if not tally[EXAMPLES] and tally.any():
         return "it has counts, but no examples"
-    layout = lay_out(spec, constant_box)
+    layout = layout or lay_out(spec, constant_box)
     if len(tally) > layout.size:
         if (why := explain_impossible_sources(_read_sources(layout, tally), examples_of(tally))) is not None:
             return why
@@ -299,7 +310,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
         # These parts have only counts. In others, the digits of a sum may be negative.
         if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
             return f"a count for {part.name} is negative"
-    for name, value in metrics_of(spec, tally, constant_box=constant_box).items():
+    for name, value in metrics_of(spec, tally, layout=layout).items():
         is_known = name not in (*spec.evaluated, *spec.own_metrics)  # a user's code may mean something else by a name
         if is_known and metric_of(name).is_share and not -ROUNDING <= value <= 1 + ROUNDING:
             return f"its {name} is {value:g}"
@@ -340,7 +351,7 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
     return findings.model_copy(update={"effective_examples": worth.examples, "sources": worth.sources} if worth else {})
 
 
-def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
+def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False, layout: Layout | None = None) -> Assessment:
     """Return what a tally or a sum of tallies shows about a model that is not a detector.
 
     It has results by class only if the tally is `detailed`, or one of the task's metrics needs the counts of each
@@ -349,10 +360,9 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     Raises:
         DataInvalid: it is not a tally of this task.
     """
-    layout = lay_out(spec, constant_box=False, detailed=detailed)
-    metrics = metrics_of(spec, tally, detailed=detailed)
-    is_weighted = bool(tally[layout.size + SOURCE_NUMBERS :].any())
-    totals = Totals(_sums(spec, layout, tally), int(tally[ROWS]), *_weighted_sums(spec, layout, tally), is_weighted)
+    layout = layout or lay_out(spec, constant_box=False, detailed=detailed)
+    metrics = metrics_of(spec, tally, layout=layout)
+    totals = read_totals(spec, tally, layout)
     worth = _find_worth(spec, layout, tally)
     known = assess_metrics(spec, metrics, examples_of(tally))
     if worth is not None:  # only an accuracy has an interval here
@@ -368,6 +378,12 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     if spec.kind == "regression" and not spec.heads:
         found = _add_error_interval(found, spec, layout, tally, metrics)
     return with_head_results(found, by_head)
+
+
+def read_totals(spec: TaskSpec, tally: Tally, layout: Layout) -> Totals:
+    """Return the parts of a tally or a sum of tallies, both without and with their sample weights."""
+    is_weighted = bool(tally[layout.size + SOURCE_NUMBERS :].any())
+    return Totals(_sums(spec, layout, tally), int(tally[ROWS]), *_weighted_sums(spec, layout, tally), is_weighted)
 
 
 def _add_error_interval(
@@ -492,7 +508,7 @@ def _read_sources(layout: Layout, tally: Tally) -> Tally:
 
 
 def _weigh(layout: Layout) -> WeightedLayout:
-    return lay_out_weighted(layout, limits.SUPPLEMENT_NUMBERS - SOURCE_NUMBERS)
+    return lay_out_weighted(layout, layout.weighted_room or limits.SUPPLEMENT_NUMBERS - SOURCE_NUMBERS)
 
 
 def _list_supplemented_shapes(layout: Layout) -> list[tuple[int]]:

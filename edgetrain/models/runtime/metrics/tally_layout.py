@@ -30,12 +30,14 @@ class Layout:
     """The layout of a task's tallies.
 
     `parts` has the parts by name, in their order in a tally. `metrics` has each metric's part and formula; several
-    metrics may share a part. `bins` is the number of bins of every histogram.
+    metrics may share a part. `bins` is the number of bins of every histogram. `weighted_room` is the most numbers that
+    the weighted parts may take, if that is not the rest of a supplement.
     """
 
     parts: Mapping[str, Part]
     metrics: Mapping[str, tuple[Part, Formula]]
     bins: int
+    weighted_room: int | None = None
 
     @property
     def size(self) -> int:
@@ -51,8 +53,8 @@ class Layout:
             begin = end
 
 
-def lay_out(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> Layout:
-    """Lay out a task's tally within `limits.TALLY_NUMBERS`.
+def lay_out(spec: TaskSpec, constant_box: bool, detailed: bool = False, room: int = limits.TALLY_NUMBERS) -> Layout:
+    """Lay out a task's tally within `room` numbers.
 
     The metrics are taken in their order, as far as they fit with `MIN_BINS` bins. The remaining room is then shared
     among their histograms.
@@ -61,18 +63,18 @@ def lay_out(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> Layou
     metrics = dict[str, tuple[Part, Formula]]()
     for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
         part, formula = find_head_recipe(spec, metric) or recipe_of(spec, metric)
-        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
+        if _size({**parts, part.name: part}.values(), MIN_BINS) <= room:
             parts[part.name] = part
             metrics[metric] = (part, formula)
     # After the metrics come the parts for the baselines: of each head, of a detector, and of a forecast. A forecast's
     # are added without a check of the room.
     for part in list_verdict_parts(spec):
-        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
+        if _size({**parts, part.name: part}.values(), MIN_BINS) <= room:
             parts[part.name] = part
     if constant_box and spec.kind == "detection" and "ap50" in metrics:
-        room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
-        part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
-        if part.fixed <= room:
+        left = room - _size(parts.values(), MIN_BINS)
+        part, formula = constant_recipe(spec, min(left, CONSTANT_NUMBERS))
+        if part.fixed <= left:
             parts[part.name] = part
             metrics[part.name] = (part, formula)
     if names := name_naive_forecasts(spec):
@@ -80,7 +82,7 @@ def lay_out(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> Layou
         parts |= {part.name: part for part in (moments, make_naive_part(names))}
     # With 0 bins, `_size` counts only the numbers outside the histograms.
     histograms = sum(part.histograms for part in parts.values())
-    bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
+    bins = min(MAX_BINS, (room - _size(parts.values(), 0)) // max(histograms, 1))
     # This part is added after the bins are fixed, so it changes no metric. It may exceed the limit, because a detailed
     # tally is never sent. It is needed only for a trainer that returns its answers.
     if detailed and spec.predicts and spec.kind != "detection":

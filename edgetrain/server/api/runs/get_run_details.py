@@ -19,6 +19,7 @@ from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import RequestRefused
 from edgetrain.ids import is_id, run_id_from
 from edgetrain.models.evaluation.score_notes import describe_choice
+from edgetrain.models.evaluation.subgroup_tables import tabulate_subgroups
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.api.callers import is_admin
 from edgetrain.server.api.http import Request, Response, fresh, parameters, shown
@@ -98,6 +99,7 @@ def get_run_details(
     run_input = run.input.model_copy(update={"rounds": row.rounds})
     # Only a run without rounds has an evaluation: its measurement of an existing version.
     evaluation = read_evaluation(stores.runs, run, spec)
+    subgroups = evaluation.subgroups if evaluation is not None and admin else None
     model_bytes = spec.exchanged(run.client).model_bytes
     return fresh(
         RunDetails(
@@ -114,6 +116,7 @@ def get_run_details(
             verdict=_verdict(stores, row, is_admin=admin)
             if evaluation is None
             else _hide_sites(evaluation, is_admin=admin),
+            subgroups=None if subgroups is None else tabulate_subgroups(subgroups),
         )
     )
 

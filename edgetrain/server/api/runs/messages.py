@@ -26,6 +26,7 @@ from edgetrain.contracts.listed.results import Epsilon, RunResult, ShownMetric
 from edgetrain.contracts.listed.runs import BriefRun
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.seen import SEEN, SeenRun
+from edgetrain.contracts.subgroups import SubgroupTable
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.verdicts import Verdict
 
@@ -265,6 +266,7 @@ class RunDetails(Contract):
         default=None,
         description="How good the published version is, or the one that a run without rounds has measured.",
     )
+    subgroups: SubgroupTable | None = optional("Of a run without rounds that has `by`. Only for administrators.")
 
 
 class LaunchedRun(Contract):

@@ -27,6 +27,7 @@ from edgetrain.contracts import (
     SealRoundRequest,
     SiteTerms,
 )
+from edgetrain.inputs.tables.grouping import plan_grouping
 from edgetrain.server.rounds.participants.base import CollectedUpdates, InvitationResult, MetricReports, Participants
 from edgetrain.server.rounds.participants.measuring import TOO_OLD
 from edgetrain.server.rounds.participants.remote import (
@@ -42,7 +43,7 @@ from edgetrain.server.rounds.participants.site_rounds import (
     refuse_missing_updates,
     require_same_column_order,
 )
-from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.shared import RoundStores, read_spec
 from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
 from edgetrain.server.state.fleet.sites import Wake
 from edgetrain.server.state.run_context import site_store
@@ -86,6 +87,9 @@ class Sites(Participants):
     def _build_terms(self, stores: RoundStores, request: RoundRequest) -> SiteTerms:
         """Return the terms of the work. Sites are not asked to measure an earlier round's model a second time."""
         terms = build_site_terms(self.run, request.round, request.work)
+        if (by := self.run.input.by) is not None:
+            spec = read_spec(stores, self.run.task, self.run.program_id)
+            terms = terms.model_copy(update={"groups": plan_grouping(spec, by)})
         if request.is_last and find_final_round(stores, self.run, request.round) != request.round:
             return terms.model_copy(update={"wants_metrics": False})
         return terms

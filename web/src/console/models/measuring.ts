@@ -94,6 +94,8 @@ async function askRun(
   ]);
   const ofSites = field("Names of the sites", sites, "Separated by commas. Each measures under its own policy.");
   const [ofDevices, ofMasks] = [field("Number of devices", devices), field("Secure aggregation", masks)];
+  const by = make("input", { type: "text", autocapitalize: "off", spellcheck: false });
+  const ofGroups = field("Subgroups by column", by, "Optional: an input of the model, such as sex or age=50,65,80.");
   const force = make("input");
   const ofPrivate =
     version.privacy.length > 0 ? [hint(NOT_COVERED), tick("Give up this version's epsilon for good", force)] : [];
@@ -101,6 +103,7 @@ async function askRun(
     ofSites.hidden = sites.disabled = where.value !== "sites";
     ofDevices.hidden = devices.disabled = where.value !== "devices";
     ofMasks.hidden = where.value === "cloud";
+    ofGroups.hidden = where.value === "devices" || "publish" in purpose.fields;
   };
   where.addEventListener("change", showFields);
   showFields();
@@ -113,6 +116,7 @@ async function askRun(
       ...(!ofSites.hidden && { sites: sites.value.split(",").map((site) => site.trim()) }),
       ...(!ofDevices.hidden && { cohort: { device: devices.valueAsNumber } }),
       ...(!ofMasks.hidden && masks.value !== "" && { secure_aggregation: masks.value === "on" }),
+      ...(!ofGroups.hidden && by.value.trim() !== "" && { by: by.value.trim() }),
       ...(force.checked && { force: true }),
     };
     const runs = new Runs(screen.api);
@@ -126,7 +130,8 @@ async function askRun(
     }
     return runs.start(input);
   };
-  const content = [hint(purpose.about), field("Measure it on", where), ofSites, ofDevices, ofMasks, ...ofPrivate];
+  const choices = [field("Measure it on", where), ofSites, ofDevices, ofMasks, ofGroups];
+  const content = [hint(purpose.about), ...choices, ...ofPrivate];
   const run = await ask({ title: purpose.title, content, action: purpose.action, work }, screen.signal);
   if (run !== null) {
     screen.go(linkTo("runs", run));

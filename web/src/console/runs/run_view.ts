@@ -5,6 +5,7 @@ import { linkTo, linkToTask } from "../../links";
 import { fill, make, setSentence, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
+import { tabulateSubgroups } from "../models/subgroups";
 import { VERDICT_TITLE, verdictParts } from "../models/verdict";
 import { measured, moment, plain, timeSpan } from "../numbers";
 import { badge, card, facts, figures, hint, link, statusLine, toolbar } from "../parts";
@@ -204,8 +205,9 @@ class RunView {
   #showDetails(details: Details): void {
     const isFirst = this.#details === null;
     this.#details = details;
-    const { report, input, client, trainer_settings: used, verdict } = details;
-    reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParts(verdict)));
+    const { report, input, client, trainer_settings: used, verdict, subgroups } = details;
+    const groups = subgroups === null ? [] : tabulateSubgroups(subgroups);
+    reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParts(verdict), ...groups));
     this.#report.hidden = report === null;
     this.#report.href = report?.url ?? "";
     this.#writeReport.hidden = report !== null || !this.screen.rights.runs;
