@@ -12,7 +12,7 @@ NoteCode = Literal[
     # What a reader of data has left out or changed.
     "skipped_column",  # the subject is the column's name
     "unknown_categories",  # the subject is the column's name
-    "unmarked_gaps",  # missing values were filled, and no input of the task marks them
+    "unmarked_gaps",  # missing values were filled, and no input of the task marks them: the subject may be their column
     "other_classes",  # examples of classes that the task lacks were skipped
     "without_label",  # rows without a label were skipped
     "without_window",  # logs were skipped that have no whole window with a label

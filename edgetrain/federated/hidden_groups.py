@@ -50,13 +50,13 @@ def choose_hidden(wanted: Blocks, earlier: Sequence[Blocks] = ()) -> list[int] |
     hidden = list[int]()
     while True:
         cuts = (_find_small_cut(_join_rest(edges, hidden, groups), least) for edges, least in graphs)
-        touched = next((one for one in cuts if one is not None), None)
-        if touched is None:
+        nearness = next((one for one in cuts if one is not None), None)
+        if nearness is None:
             return sorted(hidden)
         shown = [group for group in np.flatnonzero(sizes).tolist() if group not in hidden]
         if not shown:
             return None
-        hidden.append(min([group for group in shown if touched[group]] or shown, key=sizes.__getitem__))
+        hidden.append(min(shown, key=lambda group: (-nearness[group], sizes[group])))
 
 
 def _connect(wanted: Blocks, other: Blocks, groups: int) -> Array:
@@ -86,7 +86,9 @@ def _merge(edges: Array, node: int, into: int) -> None:
 
 
 def _find_small_cut(edges: Array, min_group: int) -> Array | None:
-    """Return which nodes have an edge in a cut of some people, but fewer than `min_group`; None if there is none.
+    """Look for a cut of some people, but fewer than `min_group`. Return None if there is none.
+
+    Otherwise each node gets a 2 if it has an edge in the cut, a 1 if a neighbour has one, and else a 0.
 
     This is the algorithm of M. Stoer and F. Wagner (1997). The last two nodes of an order by connectedness cannot be
     separated by less than the cut around the last one, so they are merged if that is large enough.
@@ -103,7 +105,8 @@ def _find_small_cut(edges: Array, min_group: int) -> Array | None:
         *_, before, last = order
         inside = owner == last
         if merged[last].sum() < min_group - ROUNDING:
-            return np.asarray(((edges > 0) & (inside[:, None] != inside)).any(0))
+            touched = ((edges > 0) & (inside[:, None] != inside)).any(0)
+            return np.where(touched, 2, edges[touched].any(0))
         _merge(merged, last, before)
         owner[inside] = before
     return None

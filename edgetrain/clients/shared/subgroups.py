@@ -25,7 +25,6 @@ from edgetrain.inputs.tables.group_rows import group_examples
 from edgetrain.models.runtime.metrics.subgroup_tallies import lay_out_groups
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program
-from edgetrain.notes import has_code
 from edgetrain.storage.base import ObjectStore
 
 #: An odd factor, by which a row's label and its number among equal rows enter its key.
@@ -56,8 +55,7 @@ def tally_groups(
             'of min_group: if you accept that, add "sums" to shares',
             code="shares",
         )
-    has_gaps = any(has_code(one, "unmarked_gaps") for one in examples.notes)
-    grouped = group_examples(spec, terms.groups, as_array(examples.test_x), has_unmarked_gaps=has_gaps)
+    grouped = group_examples(spec, terms.groups, as_array(examples.test_x), examples.notes)
     wanted = Blocks(_identify_rows(spec, examples), grouped.group, examples.weigh_test_people(), allowed.min_group)
     hidden = _hide_and_record(store, terms.task, wanted)
     if hidden:

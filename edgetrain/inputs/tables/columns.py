@@ -415,7 +415,7 @@ class Columns:
                 inputs, gaps = column.encoded(table, place, alone=alone)
             # An empty text is no loss, because it simply has no words.
             if not column.gaps and not isinstance(column, Text):
-                table.note(describe_unmarked_gaps(f"Gaps in {table.describe_column(place)}"), gaps)
+                table.note(describe_unmarked_gaps(f"Gaps in {table.describe_column(place)}", column.name), gaps)
             if inputs.dtype == np.float64:
                 with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
                     inputs = inputs.astype(np.float32)
@@ -453,9 +453,9 @@ def name_category(column: str, value: str) -> str:
     return f"{column}={value}"
 
 
-def describe_unmarked_gaps(gaps: str) -> Note:
+def describe_unmarked_gaps(gaps: str, column: str = "") -> Note:
     """Return the note on gaps that cannot be told from values once they are filled. `gaps` is its first words."""
-    return Note(f"{gaps} {UNMARKED_GAPS}", "unmarked_gaps")
+    return Note(f"{gaps} {UNMARKED_GAPS}", "unmarked_gaps", subject=column)
 
 
 def describe_column(column: Column) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, w
 from edgetrain.inputs.tables.grouping import choose_cuts, name_groups, name_number
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import read_categories
+from edgetrain.notes import find_note
 
 #: A column of numbers with at most this many different ones has codes, and each is a group.
 MAX_CODES: Final = 12
@@ -113,15 +114,14 @@ def _cut(grouping: Grouping, numbers: Array, gaps: Array) -> GroupedRows:
     return GroupedRows(grouping.column, name_groups(grouping), np.where(gaps, grouping.size - 1, bands), numbers)
 
 
-def group_examples(spec: TaskSpec, grouping: Grouping, x: Array, *, has_unmarked_gaps: bool) -> GroupedRows:
+def group_examples(spec: TaskSpec, grouping: Grouping, x: Array, notes: Sequence[str]) -> GroupedRows:
     """Group a task's examples by one of their inputs.
 
     Args:
         spec: the task's spec.
         grouping: the result of `plan_grouping`.
         x: the examples.
-        has_unmarked_gaps: whether the reader has filled gaps for which the task has no input. A number that is exactly
-            its column's mean is then taken for such a gap.
+        notes: those of their reader, which say whether it has filled gaps for which the task has no input.
 
     Raises:
         DataFileInvalid: the task has no such input.
@@ -131,12 +131,21 @@ def group_examples(spec: TaskSpec, grouping: Grouping, x: Array, *, has_unmarked
     x = x.reshape(len(x), -1)
     gaps = x[:, end] > 0 if column.gaps else np.zeros(len(x), np.bool_)
     if isinstance(column, Number):
-        if has_unmarked_gaps and not column.gaps and column.mean is not None:
-            gaps = x[:, begin] == np.float32(column.mean)
+        if _has_filled_gaps(column, notes):
+            gaps = x[:, begin] == np.float32(column.mean or 0)
         return _cut(grouping, x[:, begin], gaps)
     inputs = x[:, begin:end]
     others = np.where(gaps, grouping.size - 1, grouping.size - 2)
     return GroupedRows(column.name, name_inputs(spec, grouping), np.where(inputs.any(1), inputs.argmax(1), others))
+
+
+def _has_filled_gaps(column: Number, notes: Sequence[str]) -> bool:
+    """Return whether numbers that are exactly the column's mean are taken for gaps."""
+    if column.gaps or column.mean is None:
+        return False
+    filled = {found.subject for note in notes if (found := find_note(note, "unmarked_gaps")) is not None}
+    # A stored note no longer names its column. A whole number is then more likely a value.
+    return column.name in filled or ("" in filled and column.mean % 1 != 0)
 
 
 def name_inputs(spec: TaskSpec, grouping: Grouping) -> list[str]:

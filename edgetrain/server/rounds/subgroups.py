@@ -17,7 +17,6 @@ from edgetrain.inputs.tables.grouping import plan_grouping
 from edgetrain.models.runtime.metrics.subgroup_tallies import GroupLayout
 from edgetrain.models.runtime.metrics.subgroups import ModelAnswers, judge_groups, list_counted
 from edgetrain.models.runtime.metrics.tallies import Tally, tally_size
-from edgetrain.notes import has_code
 
 IN_TEST_SET: Final = (
     f"Groups of fewer than {limits.MIN_GROUP} test examples are hidden, and others that would give them away. "
@@ -31,8 +30,7 @@ AT_SITES: Final = (
 
 def judge_test_set(spec: TaskSpec, by: str, index: DataIndex, x: Array, model: ModelAnswers, metric: str) -> Subgroups:
     """Return the results on the imported test set. They survive an erasure, so small groups are hidden."""
-    has_gaps = any(has_code(note, "unmarked_gaps") for note in index.read_notes())
-    grouped = group_examples(spec, plan_grouping(spec, by), x, has_unmarked_gaps=has_gaps)
+    grouped = group_examples(spec, plan_grouping(spec, by), x, index.read_notes())
     rows = list_counted(model.beside, len(x))
     hidden = choose_hidden(Blocks(rows, grouped.group[rows], np.ones(len(rows)), limits.MIN_GROUP))
     results = judge_groups(model, metric, grouped, range(len(grouped.names)) if hidden is None else hidden)
