@@ -186,8 +186,8 @@ def test_every_option_of_a_run_is_known_to_release_a_version_or_not():
         # They choose among the clients that `cohort` admits, or among imported ones.
         *("clients_per_round", "cohorts", "min_devices", "device_goal", "over_select", "same_devices_as"),
         *("min_clients", "evaluation_clients", "device_metrics", "device_wait_seconds", "round_timeout_seconds"),
-        # It chooses among test examples.
-        "compared_with",
+        # They choose among test examples.
+        *("compared_with", "by"),
         # They say how to train.
         *("strategy", "client", "local_layers", "personal", "norm_statistics", "secure_aggregation", "update_format"),
         *("target", "budget_dollars", "seed", "initial_seed", "max_concurrency", "updates_per_tile", "max_abs_delta"),

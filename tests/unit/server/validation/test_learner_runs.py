@@ -40,6 +40,7 @@ USED |= {
     "device_goal",
     "same_devices_as",
     "compared_with",
+    "by",
     "over_select",
 }
 USED |= {"device_wait_seconds", "round_timeout_seconds", "max_concurrency", "updates_per_tile", "rounds_per_execution"}
