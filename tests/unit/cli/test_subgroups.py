@@ -5,9 +5,7 @@ import json
 import numpy as np
 import pandas as pd
 import pytest
-from edgetrain.cli.main import app
 from sklearn.metrics import accuracy_score, mean_absolute_error, roc_auc_score
-from typer.testing import CliRunner
 
 import edgetrain
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -59,7 +57,7 @@ def train(*labels: str, task="trial", **options):
     return edgetrain.simulate(task, data=data, label_column=label, save="model", **settings, **options)
 
 
-def test_any_column_gives_groups():
+def test_any_column_gives_groups(edgetrain_):
     chances = train("sick", model="trees").predict(NEW[INPUTS]).values[:, 1]
     NEW.to_csv("new.csv", index=False)
     found = edgetrain.evaluate("model", "new.csv", by="ward")
@@ -87,9 +85,9 @@ def test_any_column_gives_groups():
     # The reader orders the rows by client.
     assert count("old", client_column="stage") == NEW.old.astype(str).value_counts().to_dict()
 
-    printed = CliRunner().invoke(app, ["evaluate", "model", "--data", "new.csv", "--by", "ward"]).stdout
+    printed = edgetrain_("evaluate", "model", "--data", "new.csv", "--by", "ward").stdout
     assert "[b]East" in printed
-    printed = CliRunner().invoke(app, ["evaluate", "model", "--data", "new.csv", "--by", "ward", "--json"]).stdout
+    printed = edgetrain_("evaluate", "model", "--data", "new.csv", "--by", "ward", "--json").stdout
     assert json.loads(printed)["subgroups"] == found.subgroups.model_dump(mode="json")
 
     with pytest.raises(DataFileInvalid, match="there is no column bed"):
