@@ -89,6 +89,10 @@ def evaluate_versions(
     if by is not None:
         parse_by(by)
         where = {**where, "by": by}
+        # Without imported data a run would ask the task's devices, which do not measure by group.
+        is_placed = data is not None or "sites" in where or "devices" in where
+        if not is_placed and session.federation.data.find(keys.dataset_pointer(name)) is None:
+            where |= _choose_training_sites(session, manifests[0])
     if data is None:
         places = [where] * len(manifests)
         if len(manifests) > 1:
@@ -117,6 +121,14 @@ def evaluate_versions(
     from edgetrain.models.runtime.metrics.paired import measure_margin
 
     return join_evaluations(first, second, measure_margin(answers, other_answers))
+
+
+def _choose_training_sites(session: Session, manifest: Manifest) -> dict[str, list[str]]:
+    """Return the `sites` of a run's input for those that have trained a version, if any have."""
+    if not (sites := [*manifest.lineage.sites]):
+        return {}
+    session.reporter.note(f"Task {manifest.task} has no imported data, so the run asks {', '.join(sites)} (--sites).")
+    return {"sites": sites}
 
 
 def require_own_spec(models: ObjectStore, manifest: Manifest) -> TaskSpec:
