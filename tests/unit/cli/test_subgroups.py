@@ -137,6 +137,6 @@ def test_a_trainers_auc_has_an_interval_unless_it_is_undefined(tmp_path):
         assert group.score == pytest.approx(roc_auc_score(rows.sick, rows.dose))
         wins = rows.dose[rows.sick == 1].to_numpy()[:, None] > rows.dose[rows.sick == 0].to_numpy()
         delong = np.sqrt(sum(wins.mean(axis).var(ddof=1) / wins.shape[1 - axis] for axis in (0, 1)))
-        assert np.ptp(group.interval) / 2 == pytest.approx(1.96 * delong, rel=0.15)
+        assert np.ptp(group.interval) / 2 == pytest.approx(1.96 * delong, rel=0.03)
     healthy, _ = edgetrain.evaluate("model", NEW, by="sick").subgroups.groups
     assert (healthy.score, healthy.interval, healthy.calibration["1"].observed) == (None, None, 0)

@@ -5,8 +5,7 @@ There is one *slot* for all examples, and then one for each group. A slot has a 
 the tally of a hidden group at zero, and says so in the header.
 """
 
-import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import Final
@@ -15,7 +14,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.common.intervals import Interval, Spread
+from edgetrain.common.intervals import Interval
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MSE
@@ -25,6 +24,7 @@ from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digi
 from edgetrain.inputs.tables.group_rows import name_inputs
 from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.assessing_sums import Totals
+from edgetrain.models.runtime.metrics.auc_intervals import estimate_from_histograms
 from edgetrain.models.runtime.metrics.calibration import find_shifted_class
 from edgetrain.models.runtime.metrics.source_tallies import SOURCE_NUMBERS
 from edgetrain.models.runtime.metrics.subgroups import OVERALL, compute_means, describe_group, has_answers, name_means
@@ -159,27 +159,11 @@ def _judge_means(spec: TaskSpec, found: Assessment, means: Array) -> Assessment:
 
 
 def _estimate_auc(spec: TaskSpec, auc: float | None, totals: Totals, found: Assessment) -> Interval | None:
-    """Return the interval of an AUC from its histograms, or None for another score.
-
-    The errors of several classes' areas are taken to add up, because the histograms do not show how they are related.
-    """
+    """Return the interval of an AUC from its histograms, or None for another score."""
     part = RANKS.get(SHORT_METRICS.get(spec.score, spec.score))
     if auc is None or part not in totals.weighted or found.sources == 1:
         return None
     labels = 1 if part == "pooled ranks" else len(name_means(spec))
     counted, weighted = (sums[part].reshape(labels, 2, -1) for sums in (totals.counted, totals.weighted))
-    errors = [_measure_auc_error(*pair) for pair in zip(weighted, counted.sum(2).tolist(), strict=True) if all(pair[1])]
     effective = found.effective_examples or found.examples
-    variance = float(np.mean(errors)) ** 2 * found.examples / effective
-    return Spread(auc, variance, effective, effective).estimate("share")
-
-
-def _measure_auc_error(histograms: Array, sizes: Sequence[int]) -> float:
-    """Return the standard error of an AUC (E. R. DeLong et al., 1988), for so many positives and negatives."""
-    shares = histograms / histograms.sum(1, keepdims=True)
-    # For each bin of one class: the share of the other class that has a higher score.
-    placements = (shares.cumsum(1) - shares / 2)[::-1]
-    variances = (shares * (placements - (shares * placements).sum(1, keepdims=True)) ** 2).sum(1)
-    return math.sqrt(
-        sum(one / (size - 1) if size > 1 else math.inf for one, size in zip(variances, sizes, strict=True))
-    )
+    return estimate_from_histograms(auc, counted, weighted, found.examples / effective, effective)

@@ -1,6 +1,7 @@
 """Judge a model in each group of its test examples, from its answers. `subgroup_tallies.py` does it from tallies.
 
-A group is assessed as a whole test set is. A score for which an assessment has no interval gets the jackknife's.
+A group is assessed as a whole test set is. A score for which an assessment has no interval gets the jackknife's,
+or as an AUC DeLong's.
 """
 
 import math
@@ -19,6 +20,7 @@ from edgetrain.contracts.subgroups import GroupResult, MeanAnswer, Subgroups
 from edgetrain.inputs.tables.group_rows import GroupedRows
 from edgetrain.models.runtime.metrics.answer_rows import find_sources
 from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_metrics
+from edgetrain.models.runtime.metrics.auc_intervals import estimate_from_answers
 from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, infer_answers, scores_of
 from edgetrain.models.runtime.metrics.heads import describe_as_task, split_heads
 from edgetrain.models.runtime.metrics.tallies import metrics_on
@@ -133,12 +135,11 @@ def _judge_rows(model: ModelAnswers, metric: str, name: str, rows: Array) -> Gro
     if result.interval is not None or not is_from_answers:
         return result
     sources = find_sources(spec, len(rows), beside, clients)
-    interval = estimate_score(
-        lambda kept: model.score(metric, rows[kept]),
-        np.arange(len(rows)) if sources is None else sources,
-        choose_scale(metric),
-        weights,
-    )
+    sources = np.arange(len(rows)) if sources is None else sources
+    if metric == "auc" and not spec.heads:  # the jackknife would sort the scores a hundred times
+        interval = estimate_from_answers(score, answers_of(spec.kind, labels, answers), sources, weights)
+    else:
+        interval = estimate_score(lambda kept: model.score(metric, rows[kept]), sources, choose_scale(metric), weights)
     return result.model_copy(update={"interval": interval})
 
 
