@@ -98,12 +98,7 @@ def check_groups(given: RunInput, spec: TaskSpec, declared: Mapping[str, SiteDec
             f"use other sites, {ON_FILES}"
         )
     try:
-        grouping = plan_grouping(spec, given.by)
-        if given.sites:
-            # Only this check needs NumPy.
-            from edgetrain.models.runtime.metrics.subgroup_tallies import lay_out_groups
-
-            lay_out_groups(spec, grouping)
+        plan_grouping(spec, given.by)
     except UsageError as error:
         raise InvalidRunInput(str(error)) from error
 

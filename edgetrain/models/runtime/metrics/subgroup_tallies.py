@@ -19,7 +19,7 @@ from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MSE
 from edgetrain.contracts.subgroups import Grouping, GroupResult, Subgroups
-from edgetrain.errors import UsageError
+from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.sums.wide_sums import WIDTH, decode_digits, encode_digits
 from edgetrain.inputs.tables.group_rows import name_inputs
 from edgetrain.models.runtime.metrics import tallies
@@ -123,7 +123,7 @@ class GroupLayout:
 
 
 def lay_out_groups(spec: TaskSpec, grouping: Grouping) -> GroupLayout:
-    """Lay out the slots in the room that the task's own tally leaves. Raises `UsageError` if they do not fit."""
+    """Lay out the slots in the room that the task's own tally leaves. Raises `InvalidRunInput` if they do not fit."""
     room = (limits.TALLY_NUMBERS - tallies.tally_size(spec)) // (1 + grouping.size) - HEADER - SOURCE_NUMBERS
     # A weighted count takes a `PAIR` of numbers besides the plain one.
     plain_room = (room - WIDTH) // (1 + PAIR) if spec.weighted else room
@@ -133,7 +133,7 @@ def lay_out_groups(spec: TaskSpec, grouping: Grouping) -> GroupLayout:
     scored = spec.model_copy(update={"metrics": (spec.score, *squares)})
     layout = lay_out(scored, constant_box=False, room=plain_room - means.fixed)
     if spec.score not in layout.metrics:
-        raise UsageError(
+        raise InvalidRunInput(
             f"--by {grouping.column}: a site's answer has no room for {grouping.size} groups of this task's results: "
             "name fewer bands, or measure it on files, with `edgetrain evaluate --data`"
         )

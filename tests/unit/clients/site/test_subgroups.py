@@ -231,6 +231,13 @@ def test_rows_of_a_few_people_are_a_small_group(study: Study):
     assert (gaps.name, gaps.is_hidden) == ("(missing)", True)
 
 
+def test_groups_that_do_not_fit_into_an_answer_are_refused(study: Study):
+    study.begin(shares=("metrics", "sums"), metrics=("auc",), weighted=True)
+    with pytest.raises(InvalidRunInput, match="no room for 51 groups"):
+        study.measure("dose=" + ",".join(map(str, range(49))))
+    assert not any(site.records("sent") for site in study.operator.sites.values())
+
+
 @pytest.mark.parametrize("budget", ["max_example_epsilon", "max_epsilon"])
 def test_a_site_with_a_budget_sends_no_groups(study: Study, budget: str):
     study.begin()
