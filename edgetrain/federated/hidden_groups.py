@@ -68,7 +68,7 @@ def _connect(wanted: Blocks, other: Blocks, groups: int) -> Array:
     ends = np.full(len(wanted.keys), absent)
     ends[here] = nodes[there]
     np.add.at(edges, (wanted.block, ends), wanted.people)
-    np.add.at(edges, (absent, np.delete(nodes, there)), np.delete(other.people, there))
+    np.add.at(edges[absent], np.delete(nodes, there), np.delete(other.people, there))
     return edges + edges.T
 
 

@@ -4,6 +4,7 @@ Files may be grouped by any column, so its cells travel with the examples (`read
 test set and that of a site have only the inputs (`group_examples`).
 """
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
@@ -44,7 +45,7 @@ class GroupedRows(NamedTuple):
 
 
 def read_group_cells(table: Table, name: str, columns: Columns | None) -> Array:
-    """Return a column as numbers with NaN for gaps, or as words with None. `columns` are the task's inputs.
+    """Return a column as floats, or as objects if it has words. Gaps are NaN. `columns` are the task's inputs.
 
     Raises:
         DataFileInvalid: the table lacks the column.
@@ -57,14 +58,14 @@ def read_group_cells(table: Table, name: str, columns: Columns | None) -> Array:
     if not (numbers.words.any() or isinstance(known, Category) or place in table.categorical):
         return np.where(numbers.gaps, np.nan, table.require_numbers(place).values)
     texts, codes = index_words(table, place)
-    words = np.where(numbers.gaps, None, np.array(texts, object)[codes])
+    words: Array = np.where(numbers.gaps, np.nan, np.array(texts, object)[codes])
     if not isinstance(known, Category):
         return words
     # The task knows other spellings of its categories, and `NA` may be one of them.
     values = [*map(str, known.values)]
     unnoted = replace(table, notes=[], unknown_lines=None, rare_words=None)  # the encoder has made the notes
     chosen, gaps = read_categories(unnoted, place, values, alone=False)
-    return np.where(chosen >= 0, np.array(values, object)[chosen.clip(0)], np.where(gaps, None, words))
+    return np.where(chosen >= 0, np.array(values, object)[chosen.clip(0)], np.where(gaps, np.nan, words))
 
 
 def group_cells(column: str, cells: Array, cuts: Sequence[float] = ()) -> GroupedRows:
@@ -78,7 +79,8 @@ def group_cells(column: str, cells: Array, cuts: Sequence[float] = ()) -> Groupe
     if cuts:
         raise UsageError(f"--by: {column} has words or categories, and no bands: expected only its name")
     # A table in which the column has only numbers or gaps has given floats.
-    words = {cell: cell if isinstance(cell, str) else name_number(cell) for cell in {*cells} if not _is_gap(cell)}
+    values = {cell for cell in cells if isinstance(cell, str) or not math.isnan(cell)}
+    words = {cell: cell if isinstance(cell, str) else name_number(cell) for cell in values}
     categories = merge_spellings(sorted(words.values()))
     if len(categories) > MAX_GROUPS:
         raise UsageError(
@@ -88,10 +90,6 @@ def group_cells(column: str, cells: Array, cuts: Sequence[float] = ()) -> Groupe
     places = {plain(name): place for place, name in enumerate(categories)}
     groups = {cell: places[plain(word)] for cell, word in words.items()}
     return GroupedRows(column, names, np.array([groups.get(cell, len(names) - 1) for cell in cells]))
-
-
-def _is_gap(cell: object) -> bool:
-    return cell is None or (isinstance(cell, float) and np.isnan(cell))
 
 
 def _group_numbers(column: str, numbers: Array, cuts: Sequence[float]) -> GroupedRows:

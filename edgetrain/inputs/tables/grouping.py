@@ -29,7 +29,7 @@ FLAG_TOLERANCE: Final = 0.05
 ON_FILES: Final = "measure it on files that have this column, with `edgetrain evaluate --data`"
 
 
-def parse_by(by: str) -> tuple[str, tuple[float, ...]]:
+def parse_grouping(by: str) -> tuple[str, tuple[float, ...]]:
     """Return the column's name, and the cuts if there are any. Raises `UsageError` if they are invalid."""
     if not isinstance(by, str) or not by.strip():
         raise UsageError(f"--by is {by!r}: expected the name of one column")
@@ -60,7 +60,7 @@ def plan_grouping(spec: TaskSpec, by: str) -> Grouping:
     Raises:
         UsageError: the column is not an input, or has no such groups.
     """
-    name, cuts = parse_by(by)
+    name, cuts = parse_grouping(by)
     require_rows(spec)
     entries = column_entries(spec.input_spec.columns) if spec.input_spec.columns else []
     fitting = [entry for entry in entries if entry["kind"] in ("number", "category")]

@@ -15,7 +15,10 @@ def tabulate_subgroups(results: Subgroups) -> SubgroupTable:
     groups = (*results.groups, results.overall)
     labels = [*results.overall.calibration]
     columns = [results.column, "examples", name_metric(results.metric), "95 % interval"]
-    columns += ["of"] * (len(labels) > 1) + ["predicted", "observed"] * bool(labels)
+    if len(labels) > 1:
+        columns.append("of")
+    if labels:
+        columns += ["predicted", "observed"]
     rows = [row for group in groups for row in _list_rows(results.metric, group, has_several=len(labels) > 1)]
     remarks = {group.name: _remark_on(group) for group in groups}
     title = f"Results by {results.column}"
@@ -42,7 +45,9 @@ def _list_rows(metric: str, group: GroupResult, *, has_several: bool) -> list[li
     first = [group.name, f"{group.examples:,}", score, interval]
     means = group.calibration
     furthest = sorted(means, key=lambda label: -abs(means[label].predicted - means[label].observed))[:MAX_MEANS]
-    cells = [[label] * has_several + _format_means(mean) for label, mean in means.items() if label in furthest] or [[]]
+    cells = [[label, *_format_means(mean)] for label, mean in means.items() if label in furthest] or [[]]
+    if not has_several:
+        return [first + cells[0][1:]]
     return [first + cells[0], *([""] * len(first) + further for further in cells[1:])]
 
 

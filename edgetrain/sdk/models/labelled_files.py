@@ -33,7 +33,7 @@ from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
 from edgetrain.inputs.tables.group_rows import GroupedRows, group_cells
-from edgetrain.inputs.tables.grouping import parse_by
+from edgetrain.inputs.tables.grouping import parse_grouping
 from edgetrain.inputs.tables.matching import match_names
 from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.models.runtime.own_data import Inputs, Reader, as_array
@@ -98,7 +98,7 @@ def read_labelled(
     first, *others = [one for one in alike if not one.reads_own_data]
     spec = _merge_labels(own, first, others)
     folder = _open(data, make_reader_task(spec))
-    folder = folder if by is None else _keep_column(folder, spec, parse_by(by)[0])
+    folder = folder if by is None else _keep_column(folder, spec, parse_grouping(by)[0])
     parts, notes, owners = _read_parts(spec, folder, trained)
     x = np.concatenate([part.x[:] for part in parts])
     spec, labels = _drop_absent_classes(spec, np.concatenate([part.y for part in parts]), len(first.labels))
@@ -107,7 +107,7 @@ def read_labelled(
     require_weight(y)
     examples = LabelledExamples(spec, x, y, notes, owners)
     if by is not None:
-        column, cuts = parse_by(by)
+        column, cuts = parse_grouping(by)
         cells = np.concatenate([part.group_cells for part in parts if part.group_cells is not None])
         examples = replace(examples, groups=group_cells(column, cells, cuts))
     option = folder.options.hold_out.sources

@@ -23,7 +23,7 @@ from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.errors import UsageError
-from edgetrain.inputs.tables.grouping import parse_by
+from edgetrain.inputs.tables.grouping import parse_grouping
 from edgetrain.models.evaluation.evaluations import join_evaluations
 from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
@@ -87,7 +87,7 @@ def evaluate_versions(
         thresholds = name_chosen_thresholds(spec, thresholds, find_rare_class(manifests[0]))
         where = {**where, "thresholds": thresholds}
     if by is not None:
-        parse_by(by)
+        parse_grouping(by)
         where = {**where, "by": by}
         # Without imported data a run would ask the task's devices, which do not measure by group.
         is_placed = data is not None or "sites" in where or "devices" in where

@@ -38,6 +38,7 @@ ALLOWED = {
         "cli/demos/photographs.py": 1,
         "clients/device/training.py": 1,
         "clients/shared/side_record.py": 3,
+        "clients/shared/subgroups.py": 1,
         "clients/site/worker.py": 2,
         "datasets/synthetic/scenes.py": 2,
         "deployment/packaging/archive.py": 1,

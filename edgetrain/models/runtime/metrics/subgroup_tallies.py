@@ -15,7 +15,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.intervals import Interval
-from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import MSE
 from edgetrain.contracts.subgroups import Grouping, GroupResult, Subgroups
@@ -139,7 +139,7 @@ def lay_out_groups(spec: TaskSpec, grouping: Grouping) -> GroupLayout:
         )
     parts = {**layout.parts, MEANS: means} if means.fixed else layout.parts
     layout = replace(layout, parts=parts, weighted_room=room - plain_room)
-    weighted = lay_out_weighted(layout, layout.weighted_room).size if spec.weighted else 0
+    weighted = lay_out_weighted(layout, room - plain_room).size if spec.weighted else 0
     return GroupLayout(spec, grouping, layout, SOURCE_NUMBERS + weighted)
 
 
@@ -160,10 +160,10 @@ def _judge_means(spec: TaskSpec, found: Assessment, means: Array) -> Assessment:
 
 def _estimate_auc(spec: TaskSpec, auc: float | None, totals: Totals, found: Assessment) -> Interval | None:
     """Return the interval of an AUC from its histograms, or None for another score."""
-    part = RANKS.get(SHORT_METRICS.get(spec.score, spec.score))
+    part = RANKS.get(spec.score, "")
     if auc is None or part not in totals.weighted or found.sources == 1:
         return None
-    labels = 1 if part == "pooled ranks" else len(name_means(spec))
+    labels = len(name_means(spec)) if spec.score == "auc" else 1
     counted, weighted = (sums[part].reshape(labels, 2, -1) for sums in (totals.counted, totals.weighted))
     effective = found.effective_examples or found.examples
     return estimate_from_histograms(auc, counted, weighted, found.examples / effective, effective)
