@@ -4,7 +4,7 @@ from dataclasses import astuple, dataclass
 from itertools import product
 from typing import get_args
 
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import Regression, Trees
 from edgetrain.contracts.rounds import ClientKind
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS
 from edgetrain.datasets.option_fields import Learned
@@ -16,14 +16,19 @@ from edgetrain.tasks.registry import get_task
 NETWORK = "network"
 KERAS = "keras"
 TRAINER = "trainer"
-_WITHOUT_BACKBONES = {"tables": [NETWORK, Trees.name], "arrays": [KERAS, TRAINER], "logs": [*DESCRIPTIONS]}
+_WITHOUT_BACKBONES = {
+    "tables": [NETWORK, Trees.name, Regression.name],
+    "arrays": [KERAS, TRAINER],
+    "logs": [*DESCRIPTIONS],
+}
 #: Each kind of input with its models. Forecasts and detectors are further uses of logs and images.
 MODELS = {
     **{kind.name: _WITHOUT_BACKBONES.get(kind.name) or list_networks(kind.name) for kind in KINDS},
     "forecasts": [*DESCRIPTIONS],
     "boxes": [*get_task("detection").models()],
 }
-TARGETS = [target.value for target in Learned]
+#: The data of the matrix have no tags or counts.
+TARGETS = [Learned.CLASSES.value, Learned.NUMBERS.value]
 #: Browsers have their own runtime, which tests/e2e/ covers.
 PLACES = ["simulation", *(kind for kind in get_args(ClientKind) if kind != "browser")]
 #: Each protection with its option.
