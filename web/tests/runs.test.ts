@@ -353,6 +353,7 @@ const DETAILS: Details = {
   cost: { dollars: 0.0123, rounds: 1, prices_of: "" },
   report: null,
   verdict: null,
+  subgroups: null,
 };
 
 test("a run's figures", async () => {

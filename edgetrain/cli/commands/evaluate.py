@@ -73,8 +73,8 @@ def evaluate(
     """
     # With data options, `--data` becomes one of them. Otherwise it is a plain path, or None if it was not given.
     files = replace(options, files=data) if options.given() else data
-    column, *others = by or [None]
-    if others:
+    column = by[0] if by else None
+    if by and len(by) > 1:
         raise UsageError("--by is given several times: expected one column for each evaluation")
     if is_model_folder(model):
         from edgetrain.sdk.models.evaluating import evaluate as evaluate_folder
