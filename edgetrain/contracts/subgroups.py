@@ -5,6 +5,7 @@ from typing import Final, Self
 
 from pydantic import Field, model_validator
 
+from edgetrain.contracts.assessment import Caveats
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.probabilities import Miscalibration
 
@@ -52,6 +53,7 @@ class GroupResult(Contract):
         default_factory=dict, description="By class, label or number. Of two classes, it has only the second."
     )
     miscalibration: Miscalibration | None = optional("Set if the group's probabilities are clearly off.")
+    caveats: Caveats = ()
 
 
 class Subgroups(Contract):

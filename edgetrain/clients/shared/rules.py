@@ -78,6 +78,8 @@ def check_work(
         check_training(policy, rules, training)
     # `terms.masks` are for a tally, and `training.masks` for an update. Either states the fewest clients in a sum.
     _check_terms(rules, terms, terms.masks or (None if training is None else training.masks))
+    if terms.question is not None and terms.question.is_pooled:
+        _check_pooling(policy, rules, terms)
     return rules
 
 
@@ -180,6 +182,16 @@ def _check_terms(rules: TaskPolicy, terms: SiteTerms, masks: Masks | PeerMasks |
         )
     if terms.work == "tally" or (terms.wants_metrics and {"metrics", "noisy_metrics"} & set(rules.shares)):
         _check_masks(rules, terms.masks)
+
+
+def _check_pooling(policy: SitePolicy, rules: TaskPolicy, terms: SiteTerms) -> None:
+    """Check that small counts go only into a sum over all of enough sites, which all answer the same question."""
+    needed = policy.count_pooled_sites(rules)
+    sites = len(set(terms.sites))
+    if needed is None or sites < needed or terms.masks is None or terms.masks.fewest != sites:
+        raise WorkRefused("the question asks for small counts, which min_pooled_sites does not allow", code="cohort")
+    if terms.masks.nonce != terms.question_nonce:
+        raise WorkRefused("the masks are not bound to the question, so other sites may get another one", code="masks")
 
 
 def check_training(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> None:

@@ -20,7 +20,7 @@ from typing import Any, Final, cast, get_args
 
 from pydantic import ValidationError
 
-from edgetrain.clients.site.plain_words import SUMS, budget_words, keeper_words
+from edgetrain.clients.site.plain_words import POOLING, SUMS, budget_words, keeper_words
 from edgetrain.common.bounded_reads import read_bounded_file
 from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.text.json_reading import read_json
@@ -39,6 +39,8 @@ from edgetrain.inputs.tables.cells import THOUSANDS
 
 POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118
+#: A new policy's `min_pooled_sites`. With two sites, each could subtract its own counts from the total.
+MIN_POOLED_SITES: Final = 3
 ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
 #: Lines for a generated policy: `OWN_ORDER` if a trainer makes its own batches, `OWN_READING` if it reads the files
 #: itself, and `PERSONS` if it does not.
@@ -193,7 +195,13 @@ def first_policy(
             else [f"max_example_epsilon = {epsilon!r}".removesuffix(".0")]
         ),
     ]
-    rules = TaskPolicy(mask_keeper=invitation.mask_keeper, min_sites=2, shares=shares, read=read or SiteData())
+    rules = TaskPolicy(
+        mask_keeper=invitation.mask_keeper,
+        min_sites=2,
+        min_pooled_sites=MIN_POOLED_SITES,
+        shares=shares,
+        read=read or SiteData(),
+    )
     for name in invitation.tasks:
         size = () if epsilon is None else _declare_size((sizes or {}).get(name))
         lines += _write_task(invitation, name, data[name], rules, size, has_budget=epsilon is not None)
@@ -216,6 +224,7 @@ def write_further_tasks(
     usual = TaskPolicy(min_sites=2)
     has_budget = policy.max_example_epsilon is not None or policy.max_epsilon is not None
     usual_shares: tuple[Share, ...] = ("noisy_metrics",) if has_budget else ("metrics", "statistics")
+    pooled = [task.min_pooled_sites or 0 for task in present if "statistics" in task.shares]
     rules = TaskPolicy(
         invitation=invitation_file,
         read=read,
@@ -223,6 +232,7 @@ def write_further_tasks(
         min_steps=max(task.min_steps for task in (usual, *present)),
         min_sites=max(task.min_sites for task in (usual, *present)),
         min_group=max(task.min_group for task in (usual, *present)),
+        min_pooled_sites=max([MIN_POOLED_SITES, *pooled]) if all(pooled) else None,
         rounds_per_day=min(task.rounds_per_day for task in (usual, *present)),
         # An invitation must not replace the keeper whose key the owner has checked.
         mask_keeper=next((task.mask_keeper for task in present if task.mask_keeper), invitation.mask_keeper),
@@ -246,6 +256,7 @@ def _write_task(
     has_own_order = trainer is not None and trainer.has_own_order
     # A learner needs exact sums, which a privacy budget would not cover.
     sums = ["sums"] if not has_budget and task.spec is not None and task.spec.learner is not None else []
+    pools = rules.min_pooled_sites is not None and "statistics" in rules.shares and not reads
     return [
         "",
         f"[tasks.{name}]",
@@ -264,6 +275,7 @@ def _write_task(
         # "statistics" are those of a table's columns, which the site does not read if the trainer reads the files.
         *_set(shares=[*(share for share in rules.shares if not reads or share != "statistics"), *sums]),
         *_set(min_group=rules.min_group),
+        *((*_comment(POOLING), *_set(min_pooled_sites=rules.min_pooled_sites)) if pools else ()),
         "",
         f"[tasks.{name}.read]",
         *_set(test_share=rules.read.test_share),

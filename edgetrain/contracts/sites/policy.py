@@ -72,6 +72,16 @@ class TaskPolicy(Contract):
         ge=1,
         description="Nothing is reported about fewer examples. With `sums`, that holds only for a whole update.",
     )
+    min_pooled_sites: int | None = optional(
+        "In a masked description of at least this many sites, `min_group` holds for the total, "
+        "and the site's own small counts go into the sum. Default: never.",
+        ge=2,
+    )
+    description_series: int | None = optional(
+        "The site refuses a description that differs from an earlier one by a few people. "
+        "With a higher number here, it forgets the earlier ones. Default: 1.",
+        ge=1,
+    )
     order: Literal["secret", "seed", "trainer"] | None = optional(
         "What decides the order of the examples without DP-SGD. "
         "`seed` gives a simulation's batches, and lets the operator single out rows. `trainer` is `secret`, but "
@@ -251,6 +261,13 @@ class SitePolicy(Contract):
     def data_keys(self) -> tuple[str, ...]:
         """Return the keys with which the site may decrypt its data."""
         return (self.data_key,) if isinstance(self.data_key, str) else self.data_key or ()
+
+    def count_pooled_sites(self, rules: TaskPolicy) -> int | None:
+        """Return the fewest sites of a sum into which a task's rules put small counts, or None if they never do.
+
+        That needs masks that the policy itself requires: otherwise the operator could name a keeper of its choice.
+        """
+        return rules.min_pooled_sites if self.peers or rules.mask_keeper else None
 
     def as_deployed(self) -> str:
         """Return the policy as JSON, without defaults and without the path of the invitation."""

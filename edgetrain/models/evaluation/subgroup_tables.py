@@ -27,7 +27,7 @@ def tabulate_subgroups(results: Subgroups) -> SubgroupTable:
             "probability and the rate" if results.overall.calibration[labels[0]].is_share else "answer and true value"
         )
         title += f', with the mean {what} of "{labels[0]}"' if len(labels) == 1 else ", with the mean answers"
-    notes = [*results.notes]
+    notes = [*results.notes, *(f"{group.name}: {caveat}" for group in results.groups for caveat in group.caveats)]
     if len(labels) > MAX_MEANS:
         notes.append(f"Each group shows the {MAX_MEANS} of {len(labels):,} means that are furthest off.")
     rows = [[*row, *[""] * (len(columns) - len(row))] for row in rows]

@@ -209,14 +209,14 @@ class Predictions(ArrayOperations):
 
     def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
-        labels = [*map(_as_text, self.labels)]
+        labels = [*map(as_spreadsheet_text, self.labels)]
         # First come the columns that say which input a row is about. The others depend on the model: a detector, one
         # with several heads, one with an answer for each row, or one with an answer for each step.
         leading = dict[str, Iterable[Any]]()
         if self.files is not None:
-            leading["file"] = map(_as_text, self.files)
+            leading["file"] = map(as_spreadsheet_text, self.files)
         if self.series is not None:
-            leading["series"] = map(_as_text, self.series)
+            leading["series"] = map(as_spreadsheet_text, self.series)
         if self.starts is None or self.ends is None:
             leading["line"] = self.lines.tolist()
         else:
@@ -225,7 +225,7 @@ class Predictions(ArrayOperations):
             leading["at"] = self.at
             labels = ["prediction" if label in leading else label for label in labels]
         if self.classes is not None:
-            escaped = {name: _as_text(name) for name in {*self.classes}}
+            escaped = {name: as_spreadsheet_text(name) for name in {*self.classes}}
             leading["prediction"] = map(escaped.get, self.classes)
         places = zip(*leading.values(), strict=True)
         if self.objects is not None:
@@ -239,13 +239,13 @@ class Predictions(ArrayOperations):
             return
         if self.outputs:
             titles, cells = zip(*list_head_columns(self), strict=True)
-            yield [*leading, *map(_as_text, titles)]
+            yield [*leading, *map(as_spreadsheet_text, titles)]
             yield from zip(*leading.values(), *map(_format_cells, cells), strict=True)
             return
         if self.values.ndim == 2:  # rows, labels
             header = [*leading, *labels]
             explaining = list_explanation_columns(self.explanation, self.values, self.thresholds)
-            yield [*header, *make_unique((_as_text(title) for title, _ in explaining), header)]
+            yield [*header, *make_unique((as_spreadsheet_text(title) for title, _ in explaining), header)]
             columns = [*self.values.T, *(column for _, column in explaining)]
             yield from zip(*leading.values(), *map(_format_cells, columns), strict=True)
             return
@@ -571,11 +571,11 @@ def _format_cells(column: Array) -> Iterator[str]:
     cells = column.tolist()
     if column.dtype != object:
         return map("{:.7g}".format, cells)
-    escaped = {name: _as_text(name) for name in {*cells}}
+    escaped = {name: as_spreadsheet_text(name) for name in {*cells}}
     return (escaped[name] for name in cells)
 
 
-def _as_text(text: str) -> str:
+def as_spreadsheet_text(text: str) -> str:
     """Return a name with escapes for control characters, and an apostrophe before whatever looks like a formula.
 
     A spreadsheet that opens the CSV file would otherwise run it. A number such as -1 stays as it is.

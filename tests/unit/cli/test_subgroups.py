@@ -9,6 +9,7 @@ from sklearn.metrics import accuracy_score, mean_absolute_error, roc_auc_score
 
 import edgetrain
 from edgetrain.errors import DataFileInvalid, UsageError
+from tests.helpers.survival import COLUMNS, count_concordance, draw_patients
 
 INPUTS = ["age", "sex", "dose"]
 TRAINER = """
@@ -127,6 +128,16 @@ def test_each_class_label_or_number_has_its_means(labels):
         assert group.interval[0] < group.score < group.interval[1]
         if labels == ("level",):
             assert group.score == pytest.approx(mean_absolute_error(truth[rows], answers[rows]), 1e-5)
+
+
+def test_survival_is_judged_by_the_pairs_within_each_group():
+    result = edgetrain.simulate("wards", data=draw_patients(), save="model", baselines=False, processes=1, **COLUMNS)
+    new = draw_patients(300, seed=1)
+    hazards = result.predict(new[["age", "sex"]]).values.ravel()
+    for group in edgetrain.evaluate("model", new, by="sex").subgroups.groups:
+        rows = new.sex == group.name
+        assert (group.score, group.calibration) == (pytest.approx(count_concordance(new[rows], hazards[rows])), {})
+        assert group.interval == edgetrain.evaluate("model", new[rows]).verdict.assessment.intervals["concordance"]
 
 
 def test_a_trainers_auc_has_an_interval_unless_it_is_undefined(tmp_path):

@@ -166,6 +166,7 @@ def describe_group(
         interval=_find_interval(spec, metric, metrics[metric], found) if metric in metrics else None,
         calibration=calibration,
         miscalibration=found.miscalibration,
+        caveats=found.caveats,
     )
 
 

@@ -26,6 +26,7 @@ from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, put_program, put_version
 from tests.helpers.sites.operator import SITES, Operator
 from tests.helpers.sites.peers import pin_all
+from tests.helpers.survival import list_pairs
 
 COLUMNS = Columns(
     Number("dose", mean=0.123, deviation=3),
@@ -185,6 +186,31 @@ def test_numbers_have_their_means(study: Study):
         mean = group.calibration["label"]
         assert (mean.predicted, mean.observed) == pytest.approx((answers[rows].mean(), y["label"][rows].mean()), 1e-5)
     assert found.subgroups.overall.interval == pytest.approx(found.verdict.assessment.intervals["mean_absolute_error"])
+
+
+def test_survival_has_the_pairs_within_each_group_and_site(study: Study):
+    tables = [draw_rows(seed).assign(days=lambda rows: (20 - rows.dose).round()) for seed in range(3)]
+    tables[0].loc[tables[0].sex == "", "label"] = "no"
+    study.begin(
+        tables,
+        kind="survival",
+        labels=("days",),
+        loss="cox",
+        metrics=("concordance",),
+        y=(TensorSpec(name="label", shape=(1,)),),
+        weights=(TensorSpec(name="kernel", shape=(5, 1)), TensorSpec(name="bias", shape=(1,))),
+        input_spec=InputSpec(columns=COLUMNS.to_json(), label_column="days", event_column="label"),
+    )
+    women, _, gaps = study.measure("sex", secure_aggregation=True).subgroups.groups
+    pairs = []
+    for x, y, hazards in (study.pool([name]) for name in SITES):
+        rows = x[:, 1] > 0
+        times = y["label"][rows]
+        pairs.append([one.sum() for one in list_pairs(abs(times), times > 0, hazards[rows])])
+    counted, concordant = np.sum(pairs, 0)
+    assert (women.score, women.caveats) == (pytest.approx(concordant / counted), ())
+    assert women.interval[0] < women.score < women.interval[1]
+    assert "too few test events" in gaps.caveats[0]
 
 
 def test_a_small_group_is_hidden_with_another_one(study: Study):
