@@ -450,6 +450,7 @@ RefusalCode = Literal[
     "unconfirmed",
     "rate",
     "shares",
+    "groups",
     "version",
     "data",
     "failed",
