@@ -13,6 +13,7 @@ def test_a_reader_trains_with_two_hospitals(tmp_path) -> None:
     try:
         printed = "\n".join(reader.follow(instead={"up --detach": "up --detach --port 0"}).values())
     finally:
+        reader.run("kill $(cat servers) || true")  # they still run if a command has failed
         stop_cloud(tmp_path / "cloud")
     assert "The mask keeper is the operator's own" in printed
     assert "The privacy budget of south goes from epsilon 0 to 4.24 of 6." in printed
@@ -20,3 +21,9 @@ def test_a_reader_trains_with_two_hospitals(tmp_path) -> None:
     # The model has about 96 %, the noise a deviation of three points, and the commoner class 63 %.
     assert float(re.search(r"run first: 25 rounds.*accuracy ([\d.]+) with noise", printed)[1]) > 0.75
     assert re.search(r"sent first, round 25: update [0-9a-f]{12} of", printed)
+    # lifelines and statsmodels give these figures for the pooled rows.
+    assert re.search(r"365 +920 +238 +0.794 +0.770 to 0.817", printed)
+    assert re.search(r"treatment=drug vs control +-0.409 +0.0597 +0.664 +0.591 +0.747", printed)
+    assert re.search(r"female +192 +78.6 %", printed)
+    assert "Site east takes part in trial, bleeding." in printed
+    assert (tmp_path / "east" / "model" / "coefficients.csv").read_text().startswith("term,estimate,std_error,")

@@ -19,7 +19,7 @@ ENDS: Final = ("95 % from", "to")
 def mention_test(table: Coefficients, *, is_tested: bool, has_sites: bool) -> Coefficients:
     """Return the table with a note on the test rows, of which a model's weights know nothing."""
     if has_sites:
-        note = "Rows that a site holds out for testing are not fitted. `test_share = 0` in its policy fits all."
+        note = "Any rows that a site holds out for testing are not fitted. With `test_share = 0`, it holds out none."
     elif is_tested:
         note = "Rows that were held out for testing are not fitted. `--test-share 0` fits all."
     else:
