@@ -18,4 +18,20 @@ edgetrain site join --policy south.toml
 edgetrain federate --task tumours --sites north,south --rounds 25 --run-id first
 edgetrain federate --task tumours --sites north,south --example-epsilon 5 || true
 edgetrain site log --policy south.toml --last 2
+python cohort.py
+for site in east west city; do edgetrain sites invite $site --server --task trial > $site/trial.json; done
+for site in east west city; do (cd $site && edgetrain site new trial.json --data trial --epsilon none --test-share 0 && edgetrain site join); done
+for site in east west city; do edgetrain site serve --policy $site/site.toml > $site.log 2>&1 & echo $! >> servers; done
+edgetrain sites describe --task trial --by treatment --label-column days --event-column death --time-step 365 --model regression --save paper
+hash=$(edgetrain sites program --task trial.py); for site in east west city; do edgetrain site approve $hash --share sums --policy $site/site.toml; done
+edgetrain federate --task trial --sites east,west,city
+edgetrain tasks new bleeding --model regression --label-column bled --classes no,yes --bounds age=18:100 --categories sex=female,male --categories treatment=control,drug
+for site in east west city; do edgetrain sites invite $site --task bleeding.py > $site/bleeding.json; done
+for site in east west city; do (cd $site && edgetrain site new bleeding.json --data surgery && edgetrain site join); done
+edgetrain federate --task bleeding --sites east,west,city
+edgetrain evaluate bleeding --by sex
+edgetrain site model --save east/model --policy east/site.toml
+printf 'age,sex,treatment\n80,female,drug\n' > new.csv
+edgetrain predict east/model new.csv --explain
+kill $(cat servers)
 edgetrain down

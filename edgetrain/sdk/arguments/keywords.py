@@ -36,6 +36,7 @@ class EvaluateOptions(TypedDict, total=False):
     npz: Path | str | None
     csv: Path | str | Frames | None
     label_column: list[str] | str | None
+    event_column: str | None
     client_column: str | None
     missing: list[str] | str | None
     header: bool | None
@@ -104,6 +105,7 @@ class UpdateOptions(TypedDict, total=False):
     leaf: Path | str | None
     npz: Path | str | None
     csv: Path | str | Frames | None
+    event_column: str | None
     learn: Literal["classes", "numbers", "counts", "tags"] | None
     keep_column: list[str] | str | None
     missing: list[str] | str | None

@@ -161,6 +161,7 @@ export const AnswerResults = record({
   metric: anyText,
   examples: number,
   effective_examples: optional(number),
+  events: optional(number),
   tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   scores: mapOf(number),
   baseline: mapOf(number),
@@ -212,6 +213,7 @@ export const Assessment = record({
   metric: anyText,
   examples: number,
   effective_examples: optional(number),
+  events: optional(number),
   tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   scores: mapOf(number),
   baseline: mapOf(number),
@@ -600,6 +602,14 @@ export const ReportLink = record({
 });
 export type ReportLink = Read<typeof ReportLink>;
 
+export const SubgroupTable = record({
+  title: anyText,
+  columns: listOf(anyText),
+  rows: listOf(listOf(anyText)),
+  notes: listOf(anyText),
+});
+export type SubgroupTable = Read<typeof SubgroupTable>;
+
 export const RunDetails = record({
   run_id: anyText,
   task: anyText,
@@ -611,6 +621,7 @@ export const RunDetails = record({
   cost: optional(RunCost),
   report: optional(ReportLink),
   verdict: optional(Verdict),
+  subgroups: optional(SubgroupTable),
 });
 export type RunDetails = Read<typeof RunDetails>;
 
