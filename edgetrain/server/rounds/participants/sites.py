@@ -170,4 +170,4 @@ class Sites(Participants):
         left_out |= {
             outcome.site: TOO_OLD for outcome in outcomes if outcome.lacks_thresholds and outcome.site not in tallies
         }
-        return MetricReports(terms, tallies, "no site shares metrics", left_out, own_metrics)
+        return MetricReports(terms, tallies, "no site has test examples whose metrics it shares", left_out, own_metrics)
