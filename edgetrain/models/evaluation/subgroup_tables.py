@@ -3,6 +3,7 @@
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_metric, format_percent, name_metric, plain
+from edgetrain.contracts.metrics import CONCORDANCE
 from edgetrain.contracts.subgroups import GroupResult, MeanAnswer, Subgroups, SubgroupTable
 
 #: The most classes, labels or numbers that get a row in each group.
@@ -22,12 +23,17 @@ def tabulate_subgroups(results: Subgroups) -> SubgroupTable:
     rows = [row for group in groups for row in _list_rows(results.metric, group, has_several=len(labels) > 1)]
     remarks = {group.name: _remark_on(group) for group in groups}
     title = f"Results by {results.column}"
-    if labels:
+    has_events = bool(labels) and results.metric == CONCORDANCE
+    if has_events:
+        title += ", with the share of rows that have the event"
+    elif labels:
         what = (
             "probability and the rate" if results.overall.calibration[labels[0]].is_share else "answer and true value"
         )
         title += f', with the mean {what} of "{labels[0]}"' if len(labels) == 1 else ", with the mean answers"
     notes = [*results.notes, *(f"{group.name}: {caveat}" for group in results.groups for caveat in group.caveats)]
+    if has_events:
+        notes.append("The predicted share takes its baseline hazard from all these rows, so their total always fits.")
     if len(labels) > MAX_MEANS:
         notes.append(f"Each group shows the {MAX_MEANS} of {len(labels):,} means that are furthest off.")
     rows = [[*row, *[""] * (len(columns) - len(row))] for row in rows]

@@ -134,9 +134,13 @@ def test_survival_is_judged_by_the_pairs_within_each_group():
     result = edgetrain.simulate("wards", data=draw_patients(), save="model", baselines=False, processes=1, **COLUMNS)
     new = draw_patients(300, seed=1)
     hazards = result.predict(new[["age", "sex"]]).values.ravel()
+    is_at_risk = new.days.to_numpy() >= new.days[new.death == 1].to_numpy()[:, None]  # [events, rows]
+    expected = hazards * ((1 / (is_at_risk @ hazards)) @ is_at_risk)
     for group in edgetrain.evaluate("model", new, by="sex").subgroups.groups:
         rows = new.sex == group.name
-        assert (group.score, group.calibration) == (pytest.approx(count_concordance(new[rows], hazards[rows])), {})
+        assert group.score == pytest.approx(count_concordance(new[rows], hazards[rows]))
+        events = group.calibration["death"]
+        assert (events.predicted, events.observed) == pytest.approx((expected[rows].mean(), new.death[rows].mean()))
         assert group.interval == edgetrain.evaluate("model", new[rows]).verdict.assessment.intervals["concordance"]
 
 

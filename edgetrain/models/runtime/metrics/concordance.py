@@ -1,4 +1,4 @@
-"""Harrell's concordance of a survival model, its confidence interval, and the model's loss.
+"""Harrell's concordance of a survival model, its confidence interval, the model's loss, and expected events.
 
 Two rows are a *pair* if it is known which had the event first: one has it, and the other has a later time, or is
 censored at the same time. A pair is *concordant* if the first has the higher hazard, and counts half if both have the
@@ -117,6 +117,19 @@ def compute_cox_loss(times: Array, hazards: Array, weights: Array | None = None)
     limits = np.finfo(np.float32)
     scores = np.log(hazards.reshape(1, -1).clip(limits.tiny, limits.max), dtype=np.float64)
     return differentiate("cox", scores, times.ravel(), rows, np.ones((1, 1))).loss / float(rows.sum())
+
+
+def expect_events(times: Array, hazards: Array, weights: Array | None = None) -> Float64:
+    """Return how many events the hazard ratios give each row in its time, with Breslow's baseline for all these rows.
+
+    So all rows together expect as many as they have, and only a group of them can show that the model is off.
+    """
+    rows = np.ones(len(times)) if weights is None else weights.astype(np.float64)
+    ratios = hazards.ravel().astype(np.float64)
+    ranks = np.unique(np.abs(times.ravel()), return_inverse=True)[1]
+    at_risk = np.bincount(ranks, rows * ratios)[::-1].cumsum()[::-1]
+    events = np.bincount(ranks, rows * ~np.signbit(times.ravel()))
+    return ratios * np.divide(events, at_risk, out=np.zeros(len(events)), where=at_risk > 0).cumsum()[ranks]
 
 
 def assess_pairs(known: Assessment, sums: PairSums) -> Assessment:

@@ -21,6 +21,7 @@ from edgetrain.inputs.tables.group_rows import GroupedRows
 from edgetrain.models.runtime.metrics.answer_rows import find_sources
 from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_metrics
 from edgetrain.models.runtime.metrics.auc_intervals import estimate_from_answers
+from edgetrain.models.runtime.metrics.concordance import expect_events
 from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, infer_answers, scores_of
 from edgetrain.models.runtime.metrics.heads import describe_as_task, split_heads
 from edgetrain.models.runtime.metrics.tallies import metrics_on
@@ -132,6 +133,8 @@ def _judge_rows(model: ModelAnswers, metric: str, name: str, rows: Array) -> Gro
     found = assess_answers(spec, metrics, labels, answers, clients=clients, beside=beside)
     weights = beside.get(SAMPLE_WEIGHT)
     result = describe_group(name, spec, metric, metrics, found, compute_means(spec, labels, answers, weights))
+    if spec.kind == "survival":
+        result = result.model_copy(update={"calibration": _compare_events(model, model.answers, rows)})
     if result.interval is not None or not is_from_answers:
         return result
     sources = find_sources(spec, len(rows), beside, clients)
@@ -141,6 +144,16 @@ def _judge_rows(model: ModelAnswers, metric: str, name: str, rows: Array) -> Gro
     else:
         interval = estimate_score(lambda kept: model.score(metric, rows[kept]), sources, choose_scale(metric), weights)
     return result.model_copy(update={"interval": interval})
+
+
+def _compare_events(model: ModelAnswers, answers: Array, rows: Array) -> dict[str, MeanAnswer]:
+    """Return the expected and the observed events for each of these rows. The baseline hazard is that of all rows."""
+    weights = model.beside.get(SAMPLE_WEIGHT)
+    expected, observed = (
+        float(np.average(one[rows], weights=None if weights is None else weights[rows]))
+        for one in (expect_events(model.labels, answers, weights), ~np.signbit(model.labels.ravel()))
+    )
+    return {str(model.spec.input_spec.event_column): MeanAnswer(predicted=expected, observed=observed, is_share=True)}
 
 
 def choose_scale(metric: str) -> Scale:
