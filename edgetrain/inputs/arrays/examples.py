@@ -115,7 +115,7 @@ def _signed_times(where: str, y: Array, labels: Sequence[str]) -> Array:
         raise DataFileInvalid(
             f"{where}, sample {sample}: y is {y[sample].tolist()}: expected a time from 0, and 1 or 0"
         )
-    return np.where(events == 1, np.abs(times), -np.abs(times))[:, None]
+    return np.asarray(np.where(events == 1, np.abs(times), -np.abs(times)))[:, None]
 
 
 def checked_inputs(
