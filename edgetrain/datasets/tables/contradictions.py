@@ -61,7 +61,7 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
             )
     if form.event is not None and options.alpha is not None:
         raise UsageError(
-            f"{option('alpha')} divides rows by their labels, and Cox's model compares only the rows of one client, "
+            f"{option('alpha')} is a division by label, and Cox's model compares only the rows of one client, "
             "so its hazard ratios would be wrong: leave it out"
         )
     if plain(options.source_column or "") in learned:

@@ -53,7 +53,8 @@ class EventColumn:
         """
         name, equals, values = given.rpartition("=")
         if not equals or (table is not None and table.find(given) is not None):
-            name, codes = given, {}
+            name = given
+            codes = {}
         else:
             codes = dict.fromkeys((value.strip() for value in values.split(",")), True)
         if not name.strip() or "" in codes:

@@ -68,7 +68,8 @@ def sum_pairs(times: Array, hazards: Array, weights: Array | None = None, source
     # At the same time, events come before censored rows.
     keys = 2 * np.unique(np.abs(times), return_inverse=True)[1] + ~is_event
     order = np.argsort(keys)
-    keys, is_event = keys[order], is_event[order]
+    keys = keys[order]
+    is_event = is_event[order]
     ranks = np.unique(hazards.ravel(), return_inverse=True)[1][order]
     rows = np.ones(len(times)) if weights is None else weights.ravel()[order].astype(np.float64)
     # Each row is the second of a pair with the events before it. An event is also the first with all rows after it.
@@ -77,7 +78,8 @@ def sum_pairs(times: Array, hazards: Array, weights: Array | None = None, source
     pairs = rows * (before + is_event * after[::-1])
     concordant = rows * (before - lower_before + is_event * lower_after[::-1])
     codes = order if sources is None else np.unique(sources, return_inverse=True)[1][order]
-    w, t = np.bincount(codes, pairs), np.bincount(codes, concordant.clip(0, pairs))
+    w = np.bincount(codes, pairs)
+    t = np.bincount(codes, concordant.clip(0, pairs))
     counts = len(times), is_event.sum(), np.count_nonzero(np.bincount(codes, is_event))
     return PairSums(*map(float, (*counts, w.sum(), t.sum(), w @ w, w @ t, t @ t)))
 
@@ -98,7 +100,8 @@ def _sum_earlier(ranks: Array, weights: Float64, ends: Array) -> tuple[Float64, 
     begins = np.zeros_like(ends)
     for bit in reversed(range(int(ranks.max()).bit_length())):
         is_zero = ranks & (1 << bit) == 0
-        zeros, of_zeros = accumulate(is_zero), accumulate(weights * is_zero)
+        zeros = accumulate(is_zero)
+        of_zeros = accumulate(weights * is_zero)
         lower += ~is_zero * (of_zeros[ends] - of_zeros[begins])
         begins, ends = (np.where(is_zero, own := zeros[at], zeros[-1] + at - own) for at in (begins, ends))
         # Everything moves with its row, so that the look-ups above go through the memory in order.
