@@ -75,7 +75,7 @@ def compare(study: Study, python: Path, folder: Path) -> list[str]:
     ours = [sys.executable, "-m", "edgetrain", "simulate", "--csv", "table.csv", "--client-column", study.centre]
     ours += ["--label-column", study.label, "--test-share", "0"]
     ours += ["--event-column", str(study.other)] if study.family == "PHReg" else ["--model", "regression"]
-    peer = [python, "-P", PEER, "fit", study.family, study.centre, study.label, study.other or "-"]
+    peer: list[str | Path] = [python, "-P", PEER, "fit", study.family, study.centre, study.label, study.other or "-"]
     times = []
     for pair in range(PAIRS):
         cache = {"XDG_CACHE_HOME": str(folder / f"cache{pair}")}

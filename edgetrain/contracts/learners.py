@@ -171,10 +171,10 @@ def describe_way_to_network(task: str) -> str:
     return f"for a network, repeat the command that generated the task with `{options}`"
 
 
-def describe_missing_network(task: str) -> str:
+def describe_missing_network(task: str, kind: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
+    other = "" if kind == "survival" else f"; {describe_way_to_network(task)}"
     return (
         f"task {task} has trees or a regression, which have no form for Keras, PyTorch or int8: "
-        "use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite; "
-        f"{describe_way_to_network(task)}"
+        f"use `predict`, or save them in the format onnx, which adds a model.onnx to their model.tflite{other}"
     )

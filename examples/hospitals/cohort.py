@@ -5,7 +5,8 @@ from pathlib import Path
 import numpy as np
 
 
-def save(file, **columns):
+def save(file: str, **columns: np.ndarray) -> None:
+    """Write a table."""
     Path(file).parent.mkdir(parents=True)
     Path(file).write_text("\n".join(",".join(map(str, row)) for row in [columns, *zip(*columns.values(), strict=True)]))
 

@@ -15,7 +15,7 @@ from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.tables.survival import adapt_to_survival
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.cells import is_number
-from edgetrain.inputs.tables.columns import Columns, Text
+from edgetrain.inputs.tables.columns import Text, replace_columns
 
 #: The value of `--learn` for Poisson's regression.
 COUNTS: Final = "counts"
@@ -64,7 +64,7 @@ def survey_for_model(
 
 
 def adapt_to_regression(survey: TableSurvey, settings: Regression) -> TableSurvey:
-    """Return the survey for a regression: each column marks its gaps, and none is mostly empty.
+    """Return the survey for a regression, without the columns that are mostly empty.
 
     Raises:
         UsageError: the table has several labels, or free text.
@@ -76,17 +76,7 @@ def adapt_to_regression(survey: TableSurvey, settings: Regression) -> TableSurve
         raise UsageError(f"--model regression has no coefficient for the free text in {text.name}: leave it out")
     # If all columns are mostly empty, the run names the fault.
     sparse = [name for name in old.names if name in survey.mostly_empty] * (len(old.names) > len(survey.mostly_empty))
-    # Without the mark, a gap in other data than the surveyed ones would be fitted as the column's mean.
-    kept = [replace(one, gaps=True) for one in old.columns if one.name not in sparse]
-    columns = Columns(
-        *kept,
-        missing=old.missing,
-        added=[name for name in old.added if name not in sparse],
-        ignored=old.ignored,
-        with_rare=[name for name in old.with_rare if name not in sparse],
-        sources=old.sources,
-        quick_draws=old.quick_draws,
-    )
+    columns = replace_columns(old, [one for one in old.columns if one.name not in sparse])
     left_out = survey.left_out | dict.fromkeys(sparse, MOSTLY_GAPS)
     return replace(survey, columns=columns, left_out=left_out, unused=(*survey.unused, *sparse), regression=settings)
 

@@ -448,6 +448,20 @@ def _fill(x: Array, begin: int, parts: Sequence[Array]) -> int:
     return end
 
 
+def replace_columns(old: Columns, columns: Sequence[Column]) -> Columns:
+    """Return an encoding with the settings of `old` for these columns, which are some or all of its own."""
+    removed = {*old.names} - {one.name for one in columns}
+    return Columns(
+        *columns,
+        missing=old.missing,
+        added=[name for name in old.added if name not in removed],
+        ignored=old.ignored,
+        with_rare=[name for name in old.with_rare if name not in removed],
+        sources=old.sources,
+        quick_draws=old.quick_draws,
+    )
+
+
 def name_category(column: str, value: str) -> str:
     """Return a category as an entry of `Columns.added`."""
     return f"{column}={value}"

@@ -198,7 +198,7 @@ def describe_for_other_programs(model: StagedModel, folder: Path) -> None:
 def _write_keras(model: StagedModel) -> None:
     """Write `model.keras`, unless it is there: a central training publishes it."""
     if model.spec.is_standalone:
-        raise UsageError(describe_missing_network(model.spec.task))
+        raise UsageError(describe_missing_network(model.spec.task, model.spec.kind))
     if (model.folder / keys.KERAS_FILE).is_file():
         return
     network = model.load_network()

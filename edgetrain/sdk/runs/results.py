@@ -293,7 +293,7 @@ class Result:
         if self._spec.trainer is not None:
             raise UsageError(without_keras(self._spec.task))
         if self._spec.is_standalone:
-            raise UsageError(describe_missing_network(self._spec.task))
+            raise UsageError(describe_missing_network(self._spec.task, self._spec.kind))
         task = self._task() if model is None else task_named(model, self._spec)
         # These imports load TensorFlow. `quiet` hides its messages, and the caller's random generators are restored.
         with quiet(), random_state_kept():

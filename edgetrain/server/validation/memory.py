@@ -21,6 +21,7 @@ from edgetrain.contracts import ClientSettings, DataIndex, MaskedBytes, RunInput
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.headers import DTYPE_BYTES
+from edgetrain.federated.learners.trees.linear_part import LINEAR
 from edgetrain.server.validation.workload import count_largest_client
 
 #: Python and the libraries of a function.
@@ -32,6 +33,10 @@ CLIENT_SIDE_COPIES: Final = {"fednova": 1, "ditto": 4, "scaffold": 4}
 #: Copies of a learner's sums, in int64: those of a batch, the learner's scratch space, their total,
 #: a mask, and the file.
 SUMS_COPIES: Final = 5
+#: A regression holds all of a client's terms as float64, beside the values from which it has made them. Cox's model
+#: also holds their sums for each time of an event.
+TERM_COPIES: Final = 2
+COX_TERM_COPIES: Final = 10
 #: Beside heavy frozen layers: room for the head's activations, and for freed memory that the allocator keeps.
 FROZEN_MARGIN: Final = 1.4
 NOTHING: Final = FunctionMemory(0, 0)
@@ -98,6 +103,9 @@ def check_example_memory(
     # Labels are counted only if an example has numbers for each of its steps or pixels.
     numbers = spec.x.size + (spec.y[0].size if spec.has_shaped_numbers else 0)
     example_bytes = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
+    if spec.is_regression:
+        terms = next(tensor.size for tensor in spec.weights if tensor.name == LINEAR + "code")
+        example_bytes = 4 * numbers + 8 * terms * (COX_TERM_COPIES if spec.kind == "survival" else TERM_COPIES)
     needed = client_mb(run_input, spec, client) + examples * example_bytes // limits.MIB
     if examples and needed > memory.client_mb:
         remedy = "divide them among more clients"

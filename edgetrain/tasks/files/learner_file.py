@@ -6,14 +6,16 @@ variables and functions, and not written as a class.
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 from typing import Any, ClassVar, NoReturn
 
 from edgetrain.contracts import ClientSettings, TensorSpec
-from edgetrain.contracts.learners import Standalone, Trees, describe_missing_network
+from edgetrain.contracts.learners import Regression, Standalone, Trees, describe_missing_network
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
+from edgetrain.inputs.tables.columns import replace_columns
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND
 from edgetrain.tasks.files.model_file import MODEL, ShortTask, read_variables
 from edgetrain.tasks.kinds import loss_named
@@ -33,7 +35,7 @@ class LearnerTask(ShortTask):
         return {self.learner.name: self._refuse_keras}
 
     def _refuse_keras(self) -> NoReturn:
-        raise UsageError(describe_missing_network(self.name))
+        raise UsageError(describe_missing_network(self.name, self.kind))
 
 
 def make_learner_task(module: ModuleType, path: Path) -> type[LearnerTask]:
@@ -55,6 +57,9 @@ def make_learner_task(module: ModuleType, path: Path) -> type[LearnerTask]:
     if unused:
         names = ", ".join(f"`{name}`" for name in unused)
         raise TaskInvalid(f"{path}: {models} do not use {names}: remove that, or remove `learner` to train a network")
+    # Without its mark, a gap would be fitted as the column's mean.
+    if isinstance(settings["learner"], Regression) and (columns := settings.get("columns")) is not None:
+        settings["columns"] = replace_columns(columns, [replace(one, gaps=True) for one in columns.columns])
     # `x` describes one example. Unless the file sets it, it follows from a table's encoded columns, or from the
     # declared kind of input.
     if "columns" in settings:

@@ -132,12 +132,24 @@ def test_complete_separation_gives_no_estimate_for_its_column_and_still_a_model(
     assert fitted.learner.infer(fitted.model, x).argmax(1).tolist() == [0] * 450 + [1] * 450
 
 
-def test_a_step_that_overflows_is_shortened():
+def test_very_different_counts_take_few_rounds():
     dose = np.concatenate([np.zeros(20_000), np.ones(20)])
     counts = np.concatenate([np.arange(20_000) % 20 == 0, np.full(20, 5000)])
     fitted = fit_regression(make_regression_spec("poisson", 1), [make_batch(dose[:, None], counts)])
     assert fitted.fit.summary.status == Status.CONVERGED
+    assert fitted.fit.summary.rounds <= 10
     np.testing.assert_allclose(fitted.get_results()[0], np.log([1 / 20, 5000 * 20]), rtol=1e-7)
+
+
+@pytest.mark.parametrize("length", [3, 500])
+def test_a_step_that_raises_the_loss_or_overflows_is_halved(length):
+    clients = make_patients("poisson").divide()
+    learner, best, _ = fit_regression(make_regression_spec("poisson"), clients)
+    model = {**best, WORK + "weights": best[WORK + "previous"] + length}
+    total = np.sum([learner.compute_sums(model, batch, Step(9, 0)).sums for batch in clients], axis=0)
+    halved = learner.compute_next_model(model, total, Step(9, 0))
+    np.testing.assert_allclose(halved[WORK + "weights"], best[WORK + "previous"] + length / 2)
+    assert not learner.has_finished(halved, Step(9, 0))
 
 
 @pytest.mark.parametrize("few", [1, 9])

@@ -57,7 +57,7 @@ def find_collinear(information: Float64, states: Array, sizes: Float64) -> tuple
         sweep(swept, 0)
     variance = swept.diagonal().copy()
     kept = list[int]()
-    for term in np.flatnonzero(states[1:] == State.ESTIMATED) + 1:
+    for term in (np.flatnonzero(states[1:] == State.ESTIMATED) + 1).tolist():
         noise = MIN_VARIANCE * abs(sizes[term])
         if not variance[term] > noise:
             states[term] = State.CONSTANT

@@ -25,6 +25,8 @@ from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER
 MAX_VALUE: Final = 2.0**60
 #: The most standard deviations between a number and the task's mean. The sums have room for the squares of these.
 MAX_DEVIATIONS: Final = 1e11
+#: The rows whose terms are computed at once, which bounds the temporary arrays.
+CHUNK_ROWS: Final = 4096
 #: The names of the constant term, and of the levels that are no word of the task.
 INTERCEPT: Final = "(intercept)"
 OTHER: Final = "(other)"
@@ -119,7 +121,9 @@ class Design:
         Raises:
             DataInvalid: a number is too large for the sums.
         """
-        terms: Float64 = self._fitted.compute_terms(values.astype(np.float64))
+        terms = np.empty((len(self.terms), len(values)))
+        for rows in (slice(first, first + CHUNK_ROWS) for first in range(0, len(values), CHUNK_ROWS)):
+            terms[:, rows] = self._fitted.compute_terms(values[rows].astype(np.float64))
         terms[self._others] = values.T[self.feature[self._others]] == 0
         terms *= self._scale[:, None]
         largest = np.maximum(terms.max(1, initial=0), -terms.min(1, initial=0))

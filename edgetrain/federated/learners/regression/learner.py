@@ -7,6 +7,7 @@ answers; the `Fit`, with the coefficients; and the `WORK` tensors of the `Search
 
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -20,7 +21,7 @@ from edgetrain.federated.learners.linear.algebra import multiply
 from edgetrain.federated.learners.linear.products import MAX_LIMB
 from edgetrain.federated.learners.regression.design import Design
 from edgetrain.federated.learners.regression.fit import HIDDEN, Fit, State, Status
-from edgetrain.federated.learners.regression.likelihoods import Family, differentiate, sum_influences
+from edgetrain.federated.learners.regression.likelihoods import Family, differentiate, guess_rates, sum_influences
 from edgetrain.federated.learners.regression.newton import Newton, Progress, Search
 from edgetrain.federated.learners.regression.totals import MAX_SUM, Totals, count_bits
 from edgetrain.federated.learners.trees.arithmetic import to_float32
@@ -96,16 +97,19 @@ class RegressionLearner(ForestLearner):
         if not batch.cache:
             batch.cache.update(self._prepare(batch))
         rows = batch.cache
-        totals = replace(Totals.make_zeros(*self._sizes), **{name: rows[name] for name in COUNTS})
+        counts: dict[str, Any] = {name: rows[name] for name in COUNTS}
+        totals = replace(Totals.make_zeros(*self._sizes), **counts)
         if step.round == 1 or not totals.used:
             return BatchSums(totals.to_sums())
         fit = self.read_fit(model)
         counted = rows["counted"]
         if self.family == "logistic":
             counted = counted * (fit.classes > 0)[rows["y"].astype(np.intp)]
+        search = self._read_search(model)
+        compute = guess_rates if self._newton.is_guessing(search) else partial(differentiate, self.family)
         # A step that was far too long overflows. The server is told so, and halves it.
         with np.errstate(over="ignore", invalid="ignore", divide="ignore"):
-            found = differentiate(self.family, rows["terms"], rows["y"], counted, self._read_search(model).weights)
+            found = compute(rows["terms"], rows["y"], counted, search.weights)
             derivatives = {name: getattr(found, name) for name in ("loss", "pearson", "gradient", "information")}
             if fit.summary.is_robust:
                 derivatives["influences"] = sum_influences(found, rows["starts"], len(counted))

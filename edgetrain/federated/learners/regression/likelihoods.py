@@ -16,6 +16,8 @@ from edgetrain.common.array_types import Array, Float64
 Family = Literal["least_squares", "logistic", "poisson", "cox"]
 #: The most numbers in a temporary array, so that it stays in the processor's cache.
 CHUNK_NUMBERS: Final = 2**18
+#: What is added to a count for the first guess of its rate, as in R.
+FIRST_RATE: Final = 0.1
 #: A row's hazard counts as at least e to this power of the largest one, so that no sum over a risk set is 0.
 MIN_LOG_HAZARD: Final = -300.0
 
@@ -60,6 +62,16 @@ def differentiate(family: Family, terms: Float64, y: Float64, counted: Float64, 
         return np.concatenate([terms[:, rows] * one for one in residuals[:, rows]])
 
     return Derivatives(float(loss), (residuals @ terms.T).ravel(), information, influence, pearson)
+
+
+def guess_rates(terms: Float64, y: Float64, counted: Float64, weights: Float64) -> Derivatives:
+    """Return what makes the first step of Poisson's regression a least-squares fit to the logarithms of the counts.
+
+    From equal rates, Newton's method overshoots on large counts, and then needs many rounds to come back.
+    """
+    rate = y + FIRST_RATE
+    targets = np.log(rate) - FIRST_RATE / rate
+    return differentiate("least_squares", terms, targets, counted * rate, weights)
 
 
 def _differentiate_classes(

@@ -80,6 +80,10 @@ class Newton:
             weights[0] = np.where(is_fitted, logits - logits[is_fitted.argmax()], NO_CLASS)[-weights.shape[1] :]
         return fit, Search(_limit(weights), _limit(weights), Progress(totals.rows))
 
+    def is_guessing(self, search: Search) -> bool:
+        """Return whether the search's round has the derivatives of `guess_rates`, and not those of the likelihood."""
+        return self.family == "poisson" and search.progress.decrement < 0
+
     def advance(self, last: Fit, search: Search, totals: Totals, step: Step) -> tuple[Fit, Search]:
         """Return the fit and the search after a round whose `totals` have the derivatives at the search's weights."""
         fit = self._describe_rows(last, totals, step)
@@ -112,7 +116,9 @@ class Newton:
         fit = self._add_estimates(fit, weights, inverse, totals, gain)
         decrement = gain * totals.used / totals.weight
         moved = weights - search.weights
-        following = Search(weights, search.weights, Progress(totals.rows, totals.loss, decrement))
+        # Whatever loss follows a guess is accepted.
+        loss = MAX_RESULT if self.is_guessing(search) else totals.loss
+        following = Search(weights, search.weights, Progress(totals.rows, loss, decrement))
         if not is_comparable:
             return fit, following
         is_settled = decrement < MAX_LAST_DECREMENT or self._measure_steps(moved, totals).max() < MAX_LAST_STEP
@@ -205,7 +211,7 @@ class Newton:
         freedom = rows - len(inverse)
         own_units = self.design.get_own_units()
         # Each column of `effects` says how one coefficient in its own unit changes with the gradient.
-        units = np.kron(np.eye(weights.shape[1]), own_units)[np.ix_(is_estimated, is_estimated)]
+        units: Float64 = np.kron(np.eye(weights.shape[1]), own_units)[np.ix_(is_estimated, is_estimated)]
         effects = multiply(inverse, units)
         squares = max(totals.loss - gain, 0) if self.family == "least_squares" else totals.pearson
         dispersion = squares / freedom * totals.used / totals.weight

@@ -288,14 +288,13 @@ def test_codes_cannot_single_out_a_third_value(tmp_path):
         )
 
 
-def test_a_description_gives_a_regression_that_marks_all_gaps(tmp_path):
+def test_a_description_gives_a_regression_without_its_mostly_empty_columns(tmp_path):
     def change(frame, seed):
         visits = np.random.default_rng(seed).geometric(0.3, len(frame)).clip(1, 12) - 1
         return frame.assign(visits=visits, cause=frame.arm.where(frame.age > 70))
 
     source, reasons = propose_task_source(three(tmp_path, change)[0], "visits", None, "regression")
     assert "counts=True" in source
-    assert source.count("gaps=True") == 5
     assert any("cause is left out, because most of its cells are empty" in reason for reason in reasons)
 
 
