@@ -77,6 +77,10 @@ class Regression(LearnerSettings):
         default="drop",
         description="With drop, rows with a gap are left out of the fit. With mark, a column's gaps get a coefficient.",
     )
+    small_groups: Literal["sources", "rows"] = Field(
+        default="sources",
+        description="Of what a coefficient needs ten. Choose rows only if the sources are no people, such as schools.",
+    )
     robust: bool = Field(
         default=False,
         description="Whether standard errors are sandwich estimates, as they always are with sources or weights.",

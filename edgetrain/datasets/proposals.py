@@ -237,6 +237,8 @@ def _format_learner(survey: TableSurvey) -> tuple[str, str]:
         title = "A regression. Each category is compared with the first of its values that has enough rows."
         may_count = not (survey.classes or survey.event)
         remarks = {name: text for name, text in REGRESSION_SETTINGS.items() if name != "counts" or may_count}
+        if survey.source_column is not None:
+            remarks["small_groups"] = 'a coefficient needs ten "sources", or if these are no people, ten "rows"'
     fields = "".join(
         f"    {name}={format_value(getattr(learner, name))},  # {text}\n" for name, text in remarks.items()
     )

@@ -60,16 +60,19 @@ def _choose_hidden(table: Int64, has_hidden_total: Mask, min_group: int) -> Mask
     for row, column in np.argwhere(is_small):
         # For each opposite corner: how many people could move, up to twice the size of a group.
         in_column = table[:, column, None] + min_group * has_hidden_total[column]
-        room = np.minimum(np.minimum(table, table[row]), in_column).clip(max=2 * min_group)
+        in_others = np.minimum(table, table[row])
+        room = np.minimum(in_others, in_column).clip(max=2 * min_group)
         room[:, column] = -1
         # With a hidden total, people can move within the row, and to the largest category.
         if has_hidden_total[column] and table[row, columns[0]] >= 2 * min_group:
             continue
         room[row] = -1
         best = np.unravel_index(room[np.ix_(rows, columns)].argmax(), room.shape)
-        if room.max() < min_group // 2:
+        corner = int(rows[best[0]]), int(columns[best[1]])
+        # Hiding more is of no use if only the small counts of this column limit the moves.
+        if room.max() < 1 or in_others[corner] < min_group // 2:
             return np.tile(totals > 0, (len(table), 1)) | is_hidden
-        is_hidden[np.ix_([row, int(rows[best[0]])], [column, int(columns[best[1]])])] = True
+        is_hidden[np.ix_([row, corner[0]], [column, corner[1]])] = True
     return is_hidden
 
 

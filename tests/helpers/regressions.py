@@ -15,7 +15,7 @@ import pandas as pd
 from edgetrain import Regression
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.learners.base import Batch, Model, Step
-from edgetrain.federated.learners.registry import add_learner, create_learner
+from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.learners.regression.fit import Fit, State
 from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform
@@ -94,8 +94,7 @@ def make_visits(family: str) -> dict[str, pd.DataFrame]:
 
 def read_results(result: Any) -> np.ndarray:
     """Return the estimates and the standard errors of a run's result."""
-    learner = create_learner(result._spec)
-    return Fitted(learner, result.weights, learner.read_fit(result.weights)).get_results()
+    return result.coefficients.to_frame()[["estimate", "std_error"]].to_numpy().T
 
 
 def make_regression_spec(family: str, columns: Columns | int = PATIENTS, **settings: Any) -> TaskSpec:

@@ -26,4 +26,4 @@ def test_a_reader_trains_with_two_hospitals(tmp_path) -> None:
     assert re.search(r"treatment=drug vs control +-0.409 +0.0597 +0.664 +0.591 +0.747", printed)
     assert re.search(r"female +192 +78.6 %", printed)
     assert "Site east takes part in trial, bleeding." in printed
-    assert (tmp_path / "east" / "model" / "coefficients.csv").read_text().startswith("term,estimate,std_error,")
+    assert (reader.folder / "east" / "model" / "coefficients.csv").read_text().startswith("term,estimate,std_error,")

@@ -24,7 +24,7 @@ from edgetrain.sdk.sites.description_words import (
 )
 
 HEADER: Final = ("column", "kind", "values", "gaps", "mean", "deviation", "median (quartiles)", "distribution")
-CURVE_HEADER: Final = ("at risk", "events", "survival", "95 % interval")
+CURVE_HEADER: Final = ("at risk", "events so far", "survival", "95 % interval")
 #: The heights of a histogram's bars; the first is for an empty bin.
 BARS: Final = "·▁▂▃▄▅▆▇█"
 #: The most words that are shown of a column.

@@ -30,7 +30,8 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SiteColumns, SiteData
 from edgetrain.contracts.sites.descriptions import MAX_BYTES, MAX_COLUMNS, MAX_WORD_LENGTH, MAX_WORDS, SiteColumn
-from edgetrain.datasets.holdout.ids import IdFinder
+from edgetrain.datasets.holdout.id_names import Naming, judge_name
+from edgetrain.datasets.holdout.ids import IdFinder, find_person_column
 from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tables.label_survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid
@@ -38,7 +39,7 @@ from edgetrain.inputs.tables.cells import distinct, is_number, spell_number
 from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, without_unit
 from edgetrain.inputs.tables.dates import DAY, START, YEAR, day_orders
 from edgetrain.inputs.tables.labels import USUAL
-from edgetrain.inputs.tables.persons import person_keys
+from edgetrain.inputs.tables.persons import person_keys, with_persons
 from edgetrain.inputs.tables.survey import SPANS, ColumnSurvey, date_parts
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import DateRule, read_seconds
@@ -93,12 +94,13 @@ def read_tables(folder: Path, options: SiteData, min_group: int) -> SiteTables:
         DataFileInvalid: the tables cannot be read, or do not show what a column is.
     """
     with for_the_owner(format_as_setting):
-        tables, cells = _read(folder, options)
+        tables, cells, ids, counts_people = _read(folder, options)
         try:
-            ids = find_ids(tables, options)
             columns = {plain(name): _column(name, own, options, min_group, ids) for name, own in cells.items()}
             descriptions = tuple(column.column for column in columns.values())
-            said = SiteColumns(columns=descriptions, min_group=min_group, has_header=tables[0].has_header)
+            said = SiteColumns(
+                columns=descriptions, min_group=min_group, has_header=tables[0].has_header, counts_people=counts_people
+            )
         except ValidationError as error:
             # The contracts limit the number of columns, and the size of their names and words.
             raise DataFileInvalid(TOO_LARGE) from error
@@ -116,8 +118,11 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
     return tables.said
 
 
-def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells]]:
-    """Return the tables, and the named columns of the first one that the owner does not ignore."""
+def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells], str | None, bool]:
+    """Return the tables, and the named columns of the first one that the owner does not ignore.
+
+    Also return the column of ids that was found, and whether further rows of some people are left out.
+    """
     if options.format not in (None, "csv"):
         raise DataFileInvalid(f"format is {options.format}: only tables can be described")
     # All tables below the folder belong to one client, whose name does not matter here.
@@ -127,8 +132,11 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     tables = [table for _, table in files.read(reading, Remarks())]
     if not tables:
         raise DataFileInvalid(f"the tables in {folder} have no rows: expected at least one")
-    if options.named_persons is not None:
-        tables = _one_row_of_each(tables, options.named_persons)
+    ids = find_ids(tables, options)
+    rows = sum(map(len, tables))
+    persons = _find_repeated_people(tables, ids, options) if options.person_column is None else options.named_persons
+    if persons is not None:
+        tables = _one_row_of_each(tables, persons)
     first = tables[0]
     ignored = files.places(tables[0])[1]  # the positions of the ignored columns, including that of persons
     has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
@@ -149,7 +157,19 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
         if first.place(name, "one for describe_anyway") in ignored:
             raise DataFileInvalid(f"describe_anyway has {name}, which is never described: remove it there")
     remedy = "the columns of the first table, or ignore_column"
-    return tables, {name: [(table, table.place(name, remedy)) for table in tables] for name in names}
+    cells: dict[str, Cells] = {name: [(table, table.place(name, remedy)) for table in tables] for name in names}
+    return tables, cells, ids, sum(map(len, tables)) < rows
+
+
+def _find_repeated_people(tables: Sequence[Table], ids: str | None, options: SiteData) -> str | None:
+    """Return the column by which a generated task would count people, if one of them has several rows."""
+    column = find_person_column(tables[0]) or (ids if ids and judge_name(ids) != Naming.THING else None)
+    if column is None or plain(column) in map(plain, options.describe_anyway):
+        return None
+    if any(table.find(column) is None for table in tables):
+        return None
+    keys = np.concatenate([person_keys(with_persons(table, column), column) for table in tables])
+    return column if len(np.unique(keys)) < len(keys) else None
 
 
 def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:

@@ -86,6 +86,11 @@ class SiteColumns(Contract):
     shares_sums: bool = Field(
         default=False, exclude_if=lambda shares: not shares, description="Whether its policy allows the sums of trees."
     )
+    counts_people: bool = Field(
+        default=False,
+        exclude_if=lambda counts: not counts,
+        description="Whether some people have several rows, of which it describes only one.",
+    )
     can_pool: bool = Field(
         default=False,
         exclude_if=lambda can: not can,

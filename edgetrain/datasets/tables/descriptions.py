@@ -27,6 +27,7 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.common.text.answers import one_spelling
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import SAMPLE_WEIGHT, Description, SiteColumns, TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
@@ -116,7 +117,8 @@ def describe(
         )
     large = [site for site in sites if site.can_tally]
     if not large:
-        raise DataInvalid("no site has enough rows to be described: expected at least as many as its min_group")
+        rows = "people" if any(site.counts_people for site in sites) else "rows"
+        raise DataInvalid(f"no site has enough {rows} to be described: expected at least as many as its min_group")
     columns = [*map(_merge_column, by_name.values())]
     min_group = max(site.min_group for site in sites)
     is_pooled = all(site.can_pool for site in large)
@@ -141,6 +143,8 @@ def describe(
     notes = [note for column in columns for note in _warn_of_disjoint_values(column, sites, names)]
     if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
         notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
+    if counting := sum(site.counts_people for site in sites):
+        notes.append(f"At {counted(counting, 'site')}, some people have several rows, and one of each is described")
     values = [[part.values.high for part in own] for own in totals]
     notes += add_distributions(tallies, table, groups, values, min_group, checks_units=len(sites) > 1)
     if follow_up is not None and follow_up.event.codes:

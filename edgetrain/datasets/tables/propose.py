@@ -84,7 +84,11 @@ def propose_task(request: TaskRequest) -> Proposal:
         return derived
     _check_options(options, public)
     if public is None:
-        survey = survey_for_model(choice, options.learn, partial(survey_tables, tables, has_trees=has_trees))
+        survey = survey_for_model(
+            choice,
+            options.learn,
+            partial(survey_tables, tables, has_trees=has_trees, is_regression=choice.is_regression),
+        )
         if (instead := _propose_network_instead(request, survey, choice)) is not None:
             return instead
         refine = None
@@ -106,7 +110,9 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
     """Return a task for tables like the sample, which is a small file with the same columns as the owners' data."""
     options = request.options
     has_trees = choice.has_trees
-    survey_as = partial(survey_sample, tables, options, request.origin, has_trees=has_trees)
+    survey_as = partial(
+        survey_sample, tables, options, request.origin, has_trees=has_trees, is_regression=choice.is_regression
+    )
     survey = survey_for_model(choice, options.learn, survey_as)
     is_network = choice.name == NETWORK
     if (instead := _propose_network_instead(request, survey, choice)) is not None:

@@ -51,6 +51,7 @@ def survey_sample(
     learned: Learned | None,
     *,
     has_trees: bool = False,
+    is_regression: bool = False,
     is_forecast: bool = False,
     example_rows: int = 1,
 ) -> TableSurvey:
@@ -76,6 +77,7 @@ def survey_sample(
         tables,
         learned,
         has_trees=has_trees,
+        is_regression=is_regression,
         is_forecast=is_forecast,
         declared=declared,
         named_classes=named_classes,
@@ -83,8 +85,8 @@ def survey_sample(
         min_group=choose_min_group(origin),
         example_rows=example_rows,
     )
-    # Trees need no scales, and a forecast takes its own from each window.
-    if survey.unscaled and not (has_trees or is_forecast):
+    # Trees and regressions need no scales, and a forecast takes its own from each window.
+    if survey.unscaled and not (has_trees or is_regression or is_forecast):
         raise refuse_small_sample(listed(survey.unscaled), f"--bounds {shlex.quote(survey.unscaled[0])}=LOW:HIGH")
     if survey.label_columns:
         completed = (_complete_one_of_several(one, public, learned) for one in survey.label_columns)

@@ -129,6 +129,8 @@ class TableSurvey:
     has_whole_labels: bool = False
     #: The columns in which most cells are gaps, unless the user has asked for them.
     mostly_empty: tuple[str, ...] = ()
+    #: The column that names each row's client, if there is one.
+    client_column: str | None = None
     #: The settings of the task's regression, if that is its model.
     regression: Regression | None = None
     #: For survival, the column of events. The label has the times.
@@ -162,6 +164,7 @@ def survey_tables(
     learned: Learned | None = None,
     *,
     has_trees: bool = False,
+    is_regression: bool = False,
     is_forecast: bool = False,
     declared: Mapping[str, Column] | None = None,
     named_classes: Sequence[str] = (),
@@ -176,6 +179,7 @@ def survey_tables(
         tables: the tables, with the user's options.
         learned: whether the labels are classes, numbers or tags. By default their values decide.
         has_trees: whether the model is boosted trees, which far values do not harm, so these are not searched.
+        is_regression: whether the model is a regression, for which time is an input like any other.
         is_forecast: whether the label is also the first input.
         declared: the user's encodings of some columns, by their plain names.
         named_classes: the classes or tags that the user has named.
@@ -230,7 +234,13 @@ def survey_tables(
             inputs = [position for position in places if position not in label_places and table.names[position]]
             is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, label_places[0])
             surveys = [
-                ColumnSurvey(table.names[position], position in kept, position in text_places, is_sample)
+                ColumnSurvey(
+                    table.names[position],
+                    position in kept,
+                    position in text_places,
+                    is_sample,
+                    keeps_clock=is_regression,
+                )
                 for position in inputs
             ]
             column_people = {survey.name: ColumnPeople(survey, people) for survey in surveys}
@@ -301,6 +311,7 @@ def survey_tables(
                 tables,
                 learned,
                 has_trees=has_trees,
+                is_regression=is_regression,
                 declared=declared,
                 named_classes=named_classes,
                 is_sample=is_sample,
@@ -367,6 +378,7 @@ def survey_tables(
         source_column=source_column,
         tags=_list_tags(tables, reading, labels.name, min_classes) if has_tags else (),
         label_columns=tuple(found) if len(found) > 1 else (),
+        client_column=options.client_column,
         has_whole_labels=not labels.word and all(float(text).is_integer() for text in labels.words),
         mostly_empty=tuple(
             one.name for one in surveys if one.gaps > one.values and not (one.is_kept or one.name in described)

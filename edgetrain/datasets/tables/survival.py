@@ -4,6 +4,7 @@
 client is one.
 """
 
+import re
 from collections.abc import Collection
 from copy import copy
 from dataclasses import replace
@@ -17,13 +18,15 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.model_choice import ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables.events import EventColumn, list_event_values, read_times
 from edgetrain.inputs.tables.labels import label_remedy
 
+#: The usual names of the first column of start-stop data, and of delayed entry.
+ENTRY_TIME: Final = re.compile(r"t(ime)?[ ._]?start|start|entry|(start|entry)[ ._]?time|time1")
 COX: Final = "The model is Cox's regression, with a baseline hazard for each client."
 
 
@@ -63,6 +66,7 @@ def survey_events(request: TaskRequest, tables: Tables, *, reads_values: bool) -
         place = event.locate(table)
         event = replace(event, name=table.names[place])
         check_event_role(event, request.options)
+        _refuse_entry_times(table.names, options)
         read_times(table, table.place(options.label_names[0], label_remedy()))
         if reads_values:
             values |= list_event_values(table, place)
@@ -71,6 +75,17 @@ def survey_events(request: TaskRequest, tables: Tables, *, reads_values: bool) -
     narrowed = copy(tables)
     narrowed.options = replace(options, ignored=(*options.ignored, event.name))
     return narrowed, choose_cox(event, values)
+
+
+def _refuse_entry_times(names: Collection[str], options: TableOptions) -> None:
+    """Raise `UsageError` for a column that is named like the start of each row's time, unless the user has named it."""
+    named = {*map(plain, (*options.label_names, *options.ignored, *options.kept))}
+    for name in (name for name in names if ENTRY_TIME.fullmatch(plain(name)) and plain(name) not in named):
+        raise UsageError(
+            f"{name} may say when each row's time at risk begins, and Cox's model here has every row at risk from 0: "
+            f"expected one row for each patient, or each row's duration as the label, and {option('ignore_column')} "
+            f"for {name}. If it is an ordinary input, give {option('keep_column')}"
+        )
 
 
 def check_event_role(event: EventColumn, options: DataOptions) -> None:

@@ -245,6 +245,8 @@ class ColumnSurvey:
     is_text: bool = False
     #: Whether the cells are only a sample, in which even measurements have few different values.
     is_sample: bool = False
+    #: Whether numbers that only rise, such as a year or an age at each visit, are an input like any other.
+    keeps_clock: bool = field(default=False, kw_only=True)
     #: Whether a table's type says that it has categories.
     is_categorical: bool = False
     #: Spellings such as `007` that are separate codes, although they equal another cell as numbers (`find_twins`). They
@@ -338,7 +340,7 @@ class ColumnSurvey:
         if self.is_categorical or (self.twins and count <= (MAX_CATEGORIES if self.has_leading_zeros else FEW)):
             return self._category(max_categories)
         # The column is a clock if it was one in tables that have more than half of its values.
-        clock = IS_CLOCK if 2 * self.clock_values > self.values and not self.is_kept else None
+        clock = IS_CLOCK if 2 * self.clock_values > self.values and not (self.is_kept or self.keeps_clock) else None
         if not words:
             if self.doubt:
                 raise DataFileInvalid(self.doubt)

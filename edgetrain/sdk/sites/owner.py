@@ -297,7 +297,8 @@ class Site:
         tasks = self.policy.tasks
         chosen = task or (next(iter(tasks)) if len(tasks) == 1 else None)
         if chosen is None or chosen not in tasks:
-            raise SiteInvalid(f"the task is {task!r}: expected one of {', '.join(tasks)} (--task)")
+            fault = "the policy has several tasks" if task is None else f"the task is {task!r}"
+            raise SiteInvalid(f"{fault}: expected one of {', '.join(tasks)} (--task)")
         # The phases are: find the program, show and add what the policy lacks for it, and store the approval.
         if program is None and (last := find_last_approval(self._home.store, chosen)) is not None:
             # The owner may approve again what `check` has shown, to add a share.

@@ -29,6 +29,13 @@ def test_a_small_count_hides_only_the_corners_of_a_rectangle():
     ]
 
 
+def test_a_few_gaps_in_each_group_hide_only_one_category():
+    assert shown([607, 199, 564, 9], [500, 263, 556, 2])[1:] == [
+        [607, 199, (564, 571), (2, 9)],
+        [500, 263, (549, 556), (2, 9)],
+    ]
+
+
 def test_no_group_shows_that_it_has_none_of_a_small_category():
     assert shown([200, 3], [100, 0]) == shown([203, 0], [97, 3])
 

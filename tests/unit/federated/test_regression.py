@@ -9,6 +9,7 @@ from edgetrain.errors import DataInvalid, TaskInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.learners.base import WORK, Step
 from edgetrain.federated.learners.linear.products import MAX_LIMB, read_sums, split_sums
+from edgetrain.federated.learners.regression.design import restore_decimals
 from edgetrain.federated.learners.regression.fit import HIDDEN, Status
 from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number, Text
@@ -168,6 +169,32 @@ def test_no_tensor_rests_on_a_small_group(few):
     usual = fit_regression(make_regression_spec("least_squares", WITH_EXTRA), rows.divide())
     for name in ("fit_estimate", "fit_error", "linear_weight", WORK + "weights", WORK + "previous"):
         np.testing.assert_allclose(fitted.model[name], usual.model[name], rtol=1e-6)
+
+
+@pytest.mark.parametrize(("small_groups", "state"), [("sources", "SMALL"), ("rows", "ESTIMATED")])
+def test_the_rows_of_a_few_people_are_a_small_group(small_groups, state):
+    rows = make_patients("least_squares")
+    is_rare = rows.source < 9
+    rows.x[is_rare, 4:] = 0
+    rows = rows._replace(x=np.column_stack([rows.x, (rows.source >= 291) * np.arange(900)]))
+    spec = make_regression_spec("least_squares", WITH_EXTRA, small_groups=small_groups)
+    fitted = fit_regression(spec, rows.divide(has_sources=True))
+    assert [fitted.get_states()[name] for name in ("ward=(other)", "extra")] == [state, state]
+    assert fitted.fit.term_rows[-2] == (HIDDEN if small_groups == "sources" else 27)
+
+
+def test_the_events_of_a_few_people_are_too_few():
+    rows = make_patients("logistic")
+    clients = rows._replace(y=1.0 * (rows.source < 9)).divide(has_sources=True)
+    assert fit_regression(make_regression_spec("logistic"), clients).fit.summary.status == Status.TOO_FEW
+
+
+def test_decimal_numbers_are_fitted_as_they_were_written():
+    rng = np.random.default_rng(0)
+    written = rng.integers(-999_999, 999_999, 5000) / 10.0 ** rng.integers(0, 12, 5000)
+    np.testing.assert_array_equal(restore_decimals(written.astype(np.float32)), written)
+    others = np.float32([0, -0.0, np.nan, 2**24 - 1, 3.4e38, 1e-45, *rng.normal(size=100)])
+    assert restore_decimals(others).astype(np.float32).tobytes() == others.tobytes()
 
 
 def test_a_small_first_level_is_not_the_reference_and_unknown_words_can_be_a_level():

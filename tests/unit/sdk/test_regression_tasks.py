@@ -47,6 +47,38 @@ def test_one_table_gives_the_same_errors_although_it_is_divided_among_clients():
     np.testing.assert_allclose(read_results(result), read_expected("logistic", "sources"), rtol=1e-6)
 
 
+def test_clients_that_are_people_are_the_sources():
+    result = simulate(pd.concat(make_visits("logistic").values()), client_column="patient_id")
+    np.testing.assert_allclose(read_results(result), read_expected("logistic", "sources"), rtol=1e-6)
+
+
+def test_a_few_schools_are_no_small_group():
+    table = pd.concat(make_visits("least_squares").values())
+    table = table.assign(school=table.patient_id // 20, private=table.patient_id < 100).drop(columns="patient_id")
+    assert simulate(table, sources="school").coefficients["private"].std_error > 0
+
+
+def test_a_year_and_a_date_are_trends():
+    def add_times(table):
+        days = pd.to_timedelta(np.random.default_rng(0).integers(0, 300, 300), "D")
+        return table.assign(year=1990 + np.arange(300) // 30, seen=(pd.Timestamp("2020-01-01") + days).astype(str))
+
+    table = simulate(change(without_ids(make_visits("logistic")), add_times)).coefficients.to_frame()
+    assert [*table.term][-2:] == ["year", "seen (year)"]
+
+
+@pytest.mark.parametrize(
+    ("column", "options", "message"),
+    [
+        ({"big": 1e7 + np.random.default_rng(0).normal(size=300)}, {}, "big differ only in their last digits"),
+        ({"tstart": 0.5, "death": np.arange(300) % 2}, {"event_column": "death"}, "every row at risk from 0"),
+    ],
+)
+def test_a_column_that_would_be_fitted_wrongly_is_refused(column, options, message):
+    with pytest.raises(UsageError, match=message):
+        simulate(change(make_visits("poisson"), lambda table: table.assign(**column)), **options)
+
+
 def test_the_order_of_the_rows_makes_no_sources():
     data = change(without_ids(make_visits("logistic")), lambda table: table.sort_values(["outcome", "age"]))
     np.testing.assert_allclose(read_results(simulate(data)), read_expected("logistic"), rtol=1e-6)

@@ -1,7 +1,7 @@
 """Decide from a round's totals which classes and terms of a regression get coefficients.
 
-A *small group* has fewer than `min_group` rows, and no coefficient or count may rest on one. `design.py` explains the
-terms, and `fit.py` their states.
+A *small group* has fewer than `min_group` people (`totals.py`), and no coefficient or count may rest on one.
+`design.py` explains the terms, and `fit.py` their states.
 """
 
 from typing import Final
@@ -23,20 +23,20 @@ MIN_VARIANCE: Final = 1e-12
 MIN_PARTNER_SHARE: Final = 1e-3
 
 
-def hide_small(counts: Float64, min_group: int) -> Array:
-    """Return whole counts, with `HIDDEN` for those of small groups."""
+def hide_small(counts: Float64, min_group: int, people: Float64 | None = None) -> Array:
+    """Return whole counts of rows, with `HIDDEN` for those of too few `people`. By default each row is one."""
     whole = np.clip(counts, 0, 2.0**53).astype(np.int64)
-    return np.where((whole > 0) & (whole < min_group), HIDDEN, whole)
+    return np.where((whole > 0) & ((whole if people is None else people) < min_group), HIDDEN, whole)
 
 
 def choose_by_counts(design: Design, totals: Totals, min_group: int) -> Array:
     """Return each term's state as far as the counts decide it. A category's first large level is its reference."""
-    # A number rests on the rows in which it is not the usual one.
+    # A number rests on the people in whom it is not the usual one.
     varying = count_unusual(totals.bits)[design.feature]
-    # The mark of a number's gaps also needs enough rows with a value.
-    marked = np.minimum(totals.values, totals.used - totals.values)
-    rows = np.select([design.is_number, design.is_level], [varying, totals.values], marked)
-    states = np.select([rows >= min_group, rows > 0], [State.ESTIMATED, State.SMALL], State.ABSENT)
+    with_term, without_term = totals.term_people.reshape(2, -1)
+    # The mark of a number's gaps also needs enough people with a value.
+    people = np.select([design.is_number, design.is_level], [varying, with_term], np.minimum(with_term, without_term))
+    states = np.select([people >= min_group, people > 0], [State.ESTIMATED, State.SMALL], State.ABSENT)
     states[design.is_number & (states == State.ABSENT)] = State.CONSTANT
     levels = np.flatnonzero(design.is_level & (states == State.ESTIMATED))
     states[levels[np.unique(design.feature[levels], return_index=True)[1]]] = State.REFERENCE

@@ -16,7 +16,7 @@ from edgetrain.common.array_types import Array, Float32, Float64
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import DataInvalid, TaskInvalid
 from edgetrain.federated.learners.linear.algebra import multiply
-from edgetrain.federated.learners.trees.arithmetic import to_float32
+from edgetrain.federated.learners.trees.arithmetic import EXPONENTS, MIN_EXPONENT, to_float32
 from edgetrain.federated.learners.trees.features import list_features
 from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
 
@@ -27,6 +27,8 @@ MAX_VALUE: Final = 2.0**60
 MAX_DEVIATIONS: Final = 1e11
 #: The rows whose terms are computed at once, which bounds the temporary arrays.
 CHUNK_ROWS: Final = 4096
+#: For each binary exponent of float32, the power of ten that gives its largest number six whole digits.
+DECIMAL_SCALES: Final = 10.0 ** (6 - np.ceil((MIN_EXPONENT + np.arange(EXPONENTS)) * np.log10(2)))
 #: The names of the constant term, and of the levels that are no word of the task.
 INTERCEPT: Final = "(intercept)"
 OTHER: Final = "(other)"
@@ -123,7 +125,7 @@ class Design:
         """
         terms = np.empty((len(self.terms), len(values)))
         for rows in (slice(first, first + CHUNK_ROWS) for first in range(0, len(values), CHUNK_ROWS)):
-            terms[:, rows] = self._fitted.compute_terms(values[rows].astype(np.float64))
+            terms[:, rows] = self._fitted.compute_terms(restore_decimals(values[rows]))
         terms[self._others] = values.T[self.feature[self._others]] == 0
         terms *= self._scale[:, None]
         largest = np.maximum(terms.max(1, initial=0), -terms.min(1, initial=0))
@@ -164,6 +166,22 @@ class Design:
             served[0] += weights[other]
         served[: len(weights)] *= self._scale[:, None]
         return replace(self._served, weight=to_float32(served))
+
+
+def restore_decimals(values: Float32) -> Float64:
+    """Return the decimal numbers that were rounded to these, if they had about six digits, and else the same numbers.
+
+    The error of float32 would otherwise show in the sixth digit of a coefficient that is small beside its error.
+    """
+    exact = values.astype(np.float64)
+    scale = DECIMAL_SCALES[np.frexp(values)[1] - MIN_EXPONENT]
+    restored = exact
+    # The shorter number is tried last, and so wins.
+    for factor in (10 * scale, scale):
+        rounded = np.rint(exact * factor) / factor
+        with np.errstate(over="ignore"):
+            restored = np.where(rounded.astype(np.float32) == values, rounded, restored)
+    return restored
 
 
 def _name_parts(parts: list[str]) -> list[str]:

@@ -1,7 +1,7 @@
 """The result of a regression, as tensors that every published version has beside those of its served model.
 
 A *term* is one input of the regression (`design.py`), and a *score* is one output: there is one for each class if there
-are more than two. A *small group* has fewer rows than a run's `min_group`.
+are more than two. A *small group* has fewer people (`totals.py`) than a run's `min_group`.
 """
 
 from dataclasses import dataclass

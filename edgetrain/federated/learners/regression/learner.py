@@ -19,11 +19,11 @@ from edgetrain.errors import DataInvalid, TaskInvalid
 from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, Step
 from edgetrain.federated.learners.linear.algebra import multiply
 from edgetrain.federated.learners.linear.products import MAX_LIMB
-from edgetrain.federated.learners.regression.design import Design
+from edgetrain.federated.learners.regression.design import Design, restore_decimals
 from edgetrain.federated.learners.regression.fit import HIDDEN, Fit, State, Status
 from edgetrain.federated.learners.regression.likelihoods import Family, differentiate, guess_rates, sum_influences
 from edgetrain.federated.learners.regression.newton import Newton, Progress, Search
-from edgetrain.federated.learners.regression.totals import MAX_SUM, Totals, count_bits
+from edgetrain.federated.learners.regression.totals import MAX_SUM, Totals, count_bits, count_people
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.forest import Forest, read_tensors
@@ -35,20 +35,8 @@ MAX_WEIGHTS: Final = 600
 MAX_LABEL: Final = 1e12
 #: The `WORK` tensors, each with its type and a letter for each axis: terms (D), scores (K) and figures (S).
 LAYOUT: Final = {"weights": ("float64", "DK"), "previous": ("float64", "DK"), "progress": ("float64", "S")}
-#: The fields of `Totals` that do not depend on the model, and so are cached with a client's terms.
-COUNTS: Final = (
-    "rows",
-    "used",
-    "sources",
-    "weight",
-    "weighted",
-    "label",
-    "classes",
-    "gaps",
-    "values",
-    "squares",
-    "bits",
-)
+#: What a client caches besides the fields of `Totals` that do not depend on the model.
+ROWS: Final = ("terms", "y", "counted", "starts")
 
 
 class RegressionLearner(ForestLearner):
@@ -97,7 +85,7 @@ class RegressionLearner(ForestLearner):
         if not batch.cache:
             batch.cache.update(self._prepare(batch))
         rows = batch.cache
-        counts: dict[str, Any] = {name: rows[name] for name in COUNTS}
+        counts: dict[str, Any] = {name: one for name, one in rows.items() if name not in ROWS}
         totals = replace(Totals.make_zeros(*self._sizes), **counts)
         if step.round == 1 or not totals.used:
             return BatchSums(totals.to_sums())
@@ -130,7 +118,7 @@ class RegressionLearner(ForestLearner):
             rows = rows[np.argsort(batch.sources[rows], kind="stable")]
             starts = np.unique(batch.sources[rows], return_index=True)[1]
             starts.sort()
-        y = batch.y.reshape(-1)[rows].astype(np.float64)
+        y = restore_decimals(batch.y.reshape(-1)[rows])
         self._check_labels(y)
         if self.family == "logistic":
             classes = y.astype(np.intp)
@@ -138,22 +126,27 @@ class RegressionLearner(ForestLearner):
             classes = ~np.signbit(y) if self.family == "cox" else y != 0
         values = values[rows]
         terms = self.design.compute_terms(values)
-        counts = (
-            np.count_nonzero(counted > 0),
-            len(rows),
-            len(starts),
-            counted[rows].sum(),
-            np.count_nonzero(counted[rows] != 1),
+        people = starts if self.settings.small_groups == "sources" else np.arange(len(rows))
+        is_class = classes == np.arange(self._sizes[0])[:, None]
+        has_term = terms != 0
+        counts = {
+            "rows": np.count_nonzero(counted > 0),
+            "used": len(rows),
+            "sources": len(starts),
+            "weight": counted[rows].sum(),
+            "weighted": np.count_nonzero(counted[rows] != 1),
             # The times of Cox's model do not leave the client.
-            0 if self.family == "cox" else counted[rows] @ y,
-            np.bincount(classes, minlength=self._sizes[0]),
-            gaps.sum(0),
-            terms.sum(1),
-            np.einsum("tr,tr->t", terms, terms),
-            count_bits(values),
-        )
-        named = {name: np.asarray(one, np.float64) for name, one in zip(COUNTS, counts, strict=True)}
-        return named | {"terms": terms, "y": y, "counted": counted[rows], "starts": starts}
+            "label": 0 if self.family == "cox" else counted[rows] @ y,
+            "classes": is_class.sum(1),
+            "gaps": gaps.sum(0),
+            "values": terms.sum(1),
+            "squares": np.einsum("tr,tr->t", terms, terms),
+            "class_people": count_people(is_class, people),
+            "term_people": np.append(count_people(has_term, people), count_people(~has_term, people)),
+            "bits": count_bits(values, people),
+        }
+        named = {name: np.asarray(one, np.float64) for name, one in counts.items()}
+        return named | dict(zip(ROWS, (terms, y, counted[rows], starts), strict=True))
 
     def _check_labels(self, y: Float64) -> None:
         """Raise `DataInvalid` for labels that the family or the sums cannot take."""

@@ -131,7 +131,7 @@ class Newton:
 
     def _describe_rows(self, shaped: Fit, totals: Totals, step: Step) -> Fit:
         """Return a fit like `shaped` with the counts of the round's rows, and without estimates."""
-        classes = hide_small(totals.classes, step.min_group)
+        classes = hide_small(totals.classes, step.min_group, totals.class_people)
         rows = totals.used
         is_enough = classes[-1] > 0
         if self.family == "logistic":
@@ -155,7 +155,7 @@ class Newton:
             np.zeros(shaped.estimate.shape),
             np.full(shaped.state.shape, State.ABSENT),
             np.full(shaped.partners.shape, -1),
-            hide_small(totals.values * is_counted, step.min_group),
+            hide_small(totals.values * is_counted, step.min_group, totals.term_people[: len(is_counted)]),
             hide_small(totals.gaps, step.min_group),
             classes,
             summary,

@@ -1,7 +1,8 @@
 """What a client sends in each round of a regression, and what the server reads from the total of all clients.
 
 `likelihoods.py` explains the derivatives. The *used* rows are those without a gap, unless gaps have terms. A *source*
-is a person or thing with several rows, and a row without one is its own.
+is a person or thing with several rows, and a row without one is its own. *People* are what the rule for small groups
+counts: the sources, or else the rows.
 """
 
 import math
@@ -10,7 +11,7 @@ from typing import Final, Self
 
 import numpy as np
 
-from edgetrain.common.array_types import Float32, Float64, Int64
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.linear.products import read_sums, split_sums
 
 #: The integers for one sum. They hold numbers up to 10^32, in steps of 10^-32, so no round has to find their scale.
@@ -38,7 +39,9 @@ class Totals:
         classes: the rows of each class. For other labels: those without and with an event, or with 0 and other numbers.
         gaps: [features], the gaps of each.
         values: [terms], the sum of each term. `squares` is that of its squares.
-        bits: [features * (1 + `BITS`)], see `count_bits`.
+        class_people: the people with a row of each of the `classes`.
+        term_people: [2 * terms], those with a row in which a term is not 0, and then those with one in which it is.
+        bits: [features * 2 * `BITS`], see `count_bits`.
         influences: see `sum_influences`. It is 0 unless the errors are robust.
     """
 
@@ -55,6 +58,8 @@ class Totals:
     gaps: Float64
     values: Float64
     squares: Float64
+    class_people: Float64
+    term_people: Float64
     bits: Float64
     gradient: Float64
     information: Float64
@@ -64,7 +69,8 @@ class Totals:
     def make_zeros(cls, classes: int, features: int, terms: int, scores: int) -> Self:
         """Return the totals of no rows."""
         size = terms * scores
-        shapes = [classes, features, terms, terms, features * (1 + BITS), size, (size, size), (size, size)]
+        counts = [classes, features, terms, terms, classes, 2 * terms, features * 2 * BITS]
+        shapes = [*counts, size, (size, size), (size, size)]
         return cls(*[0.0] * 9, *map(np.zeros, shapes))  # type: ignore[arg-type]
 
     def to_sums(self) -> Int64:
@@ -90,22 +96,30 @@ class Totals:
         return self
 
 
-def count_bits(values: Float32) -> Float64:
-    """Return for each feature of `values` [rows, features] its rows without a gap, and those with each bit set."""
-    counts = np.zeros((values.shape[1], 1 + BITS))
+def count_people(has_it: Array, starts: Array) -> Array:
+    """Count the people with a row in each of the masks `has_it` [masks, rows]. `starts` has their first rows."""
+    if len(starts) < has_it.shape[1]:
+        has_it = np.logical_or.reduceat(has_it, starts, 1)
+    return np.asarray(np.count_nonzero(has_it, 1))
+
+
+def count_bits(values: Float32, starts: Array) -> Float64:
+    """Count for each feature of `values` [rows, features] the people who have each bit set, and who have it clear."""
+    counts = np.zeros((values.shape[1], 2, BITS))
     for row, column in zip(counts, values.T, strict=True):
         # Adding 0 turns -0 into 0.
-        numbers = (column[~np.isnan(column)] + np.float32(0)).astype("<f4", copy=False)
-        by_byte = [np.bincount(one, minlength=256) for one in numbers.view(np.uint8).reshape(-1, 4).T]
-        row[0] = len(numbers)
-        row[1:] = (np.array(by_byte) @ BITS_OF_BYTES).ravel()
+        bits = (column + np.float32(0)).view(np.uint32)
+        for counted, own in zip(row, (bits, ~bits), strict=True):
+            shown = np.where(np.isnan(column), 0, own)
+            shown = np.bitwise_or.reduceat(shown, starts) if len(starts) < len(shown) else shown
+            by_byte = [np.bincount(one, minlength=256) for one in shown.astype("<u4").view(np.uint8).reshape(-1, 4).T]
+            counted[:] = (np.array(by_byte) @ BITS_OF_BYTES).ravel()
     return counts.ravel()
 
 
 def count_unusual(bits: Float64) -> Float64:
-    """Return for each feature a lower bound of the rows without its most common value, from a total of `count_bits`.
+    """Return for each feature a lower bound of the people with another than its usual value, from `count_bits`.
 
-    These rows include all that have the rarer value of any one bit. For a column with two values, the bound is exact.
+    They include all who have the rarer value of any one bit. For a column with two values, the bound is exact.
     """
-    rows, ones = np.hsplit(bits.reshape(-1, 1 + BITS), [1])
-    return np.asarray(np.minimum(ones, rows - ones).max(1))
+    return np.asarray(bits.reshape(-1, 2, BITS).min(1).max(1))

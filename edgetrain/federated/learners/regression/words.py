@@ -16,6 +16,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.common.text.printable import escape_controls
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.coefficients import Omission, OmittedTerm
+from edgetrain.contracts.columns import IGNORED
 from edgetrain.federated.learners.regression.design import MISSING
 from edgetrain.federated.learners.regression.fit import HIDDEN, Fit, State, Status
 from edgetrain.federated.learners.regression.learner import RegressionLearner
@@ -152,6 +153,8 @@ class Words:
             yield "Each client is a stratum with its own baseline hazard, so rows are compared only within a client."
 
     def _explain_omissions(self) -> Iterator[str]:
+        if unused := (self._spec.input_spec.columns or {}).get(IGNORED):
+            yield f"These columns are no inputs of the task: {listed(unused)}."
         if self._family == "logistic":
             sizes = zip(self._spec.labels, self._fit.classes, strict=True)
             if rare := [label for label, size in sizes if size <= 0]:

@@ -298,12 +298,14 @@ def visits(name, values):
 def test_a_column_that_may_identify_people_is_described_only_if_it_is_listed(tmp_path, name, values, why):
     (folder,) = sites(tmp_path, visits(name, values))
     withheld = {}
-    said = by_name(columns_of(folder, USUAL, 10, withheld))[name]
+    # Otherwise some of these columns would show so few people that nothing is described.
+    by_rows = SiteData(person_column="none")
+    said = by_name(columns_of(folder, by_rows, 10, withheld))[name]
     assert (said, [*withheld]) == (SiteColumn(name=name, kind="other"), [name])
     assert why in withheld[name]
     asked = ColumnQuestion(name=name, sums=True, words=[*map(str, values)], edges=(24, 1955, 4_100_250))
     for is_pooled in (False, True):
-        rows, *tally = tally_of(folder, USUAL, TallyQuestion(columns=[asked], is_pooled=is_pooled), 10)
+        rows, *tally = tally_of(folder, by_rows, TallyQuestion(columns=[asked], is_pooled=is_pooled), 10)
         counts, sums, words, _, bins = np.split(tally, np.cumsum(asked.sizes)[:-1])
         assert (counts.tolist(), sums.any(), bins.any()) == ([rows, rows, rows, 0, rows, 0], False, False)
         assert words.tolist() == [0] * len(values) + [rows] * len(values), "each word may have none of the rows, or all"

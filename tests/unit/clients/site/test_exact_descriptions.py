@@ -279,6 +279,18 @@ def test_events_are_read_as_a_survival_task_reads_them(tmp_path, values, given):
     assert [event.interpret(str(value)) for value in values] == [False, True]
 
 
+def test_the_visits_of_one_person_are_no_group(tmp_path):
+    def change(frame, seed):
+        visits = frame[:100].loc[np.repeat(np.arange(100), 12)]
+        visits.insert(0, "patient_id", [f"P{seed}-{row}" for row in visits.index])
+        return visits.assign(arm=np.where((visits.index == 0) & (seed == 0), "zebrapox", visits.arm))
+
+    description, _ = three(tmp_path, change, by="arm")
+    assert description.rows == 300
+    assert "zebrapox" not in description.model_dump_json()
+    assert any("one of each is described" in note for note in description.notes)
+
+
 def test_codes_cannot_single_out_a_third_value(tmp_path):
     with pytest.raises(DataFileInvalid, match="expected one for an event, and one for a censored row"):
         three(
