@@ -211,7 +211,7 @@ class Newton:
         freedom = rows - len(inverse)
         own_units = self.design.get_own_units()
         # Each column of `effects` says how one coefficient in its own unit changes with the gradient.
-        units: Float64 = np.kron(np.eye(weights.shape[1]), own_units)[np.ix_(is_estimated, is_estimated)]
+        units = np.asarray(np.kron(np.eye(weights.shape[1]), own_units), np.float64)[np.ix_(is_estimated, is_estimated)]
         effects = multiply(inverse, units)
         squares = max(totals.loss - gain, 0) if self.family == "least_squares" else totals.pearson
         dispersion = squares / freedom * totals.used / totals.weight
