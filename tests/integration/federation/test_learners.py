@@ -87,3 +87,7 @@ def test_a_masked_regression_on_all_rows_converges_to_the_simulations_estimates(
     np.testing.assert_allclose(masked.predict(data["c0"]).values, simulated.predict(data["c0"]).values, rtol=1e-6)
     with pytest.raises(InvalidRunInput, match="has converged"):
         deployment.federate("visits", run_id=masked.run.run_id, rounds=60, **given).wait()
+
+    # Data without a test set stay usable after an erasure.
+    deployment.erase("visits", "c0")
+    assert deployment.federate("visits").wait().run.rounds[-1].examples == 600

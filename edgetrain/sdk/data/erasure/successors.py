@@ -52,7 +52,7 @@ def has_client(data: ObjectStore, index: DataIndex, client: str) -> bool:
 def store_successor(federation: Federation, index: DataIndex, client: str) -> DataIndex | None:
     """Store the data set without the client, and return its index. Repeating the call stores nothing new.
 
-    Returns None if no client or no test example would be left.
+    Returns None if no client or none of its test examples would be left.
 
     Raises:
         DataInvalid: a stored object does not match the index.
@@ -62,7 +62,7 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
     clients = tuple(member for member in index.clients if member.client != client)
     test = _tensors(data, index.test)
     tested = _other_test_rows(data, index, client, test)
-    if not clients or not tested.any():
+    if not clients or (index.test_examples and not tested.any()):
         return None
     dataset_id = compute_successor_id(index, client)
     changes = {
