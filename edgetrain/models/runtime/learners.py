@@ -24,7 +24,6 @@ from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
 from edgetrain.federated.learners.registry import create_learner
-from edgetrain.federated.learners.regression.fit import Status
 from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.regression.table import tabulate
 from edgetrain.federated.learners.trees.learner import MIN_CACHED_EXAMPLES, TreesLearner
@@ -64,13 +63,6 @@ def tabulate_coefficients(spec: TaskSpec, model: Model) -> Coefficients | None:
     """Return a regression's table of coefficients, and None for any other model."""
     learner = create_learner(spec) if spec.is_regression else None
     return tabulate(spec, learner, model) if isinstance(learner, RegressionLearner) else None
-
-
-def has_converged(program: object, model: Model) -> bool:
-    """Return whether the model is that of a regression which further rounds would not change."""
-    if not (isinstance(program, StandaloneProgram) and isinstance(program.learner, RegressionLearner)):
-        return False
-    return program.learner.read_fit(model).summary.status != Status.UNFINISHED
 
 
 class StandaloneProgram(TrainingProgram):

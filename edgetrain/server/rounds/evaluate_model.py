@@ -61,7 +61,7 @@ from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.thresholds import Thresholds
 from edgetrain.models.evaluation.declines import DetailedResults
 from edgetrain.models.runtime.client_side import own_weights
-from edgetrain.models.runtime.learners import has_converged, rank_columns, tabulate_coefficients
+from edgetrain.models.runtime.learners import rank_columns, tabulate_coefficients
 from edgetrain.models.runtime.metrics.assessing import assess_metrics
 from edgetrain.models.runtime.metrics.evaluation import infer_answers, personal_spread_of, spread_of, thresholds_for
 from edgetrain.models.runtime.metrics.tallies import (
@@ -438,7 +438,8 @@ def _evaluate_round(
         private_results = check_probabilities(stores, program, run, index, model, examples)
     # A detector reports objects from `min_score` on, and a detection below `doubt_score` is doubtful.
     min_score, doubt_score = thresholds or (None, None)
-    is_converged = has_converged(program, model)
+    table = tabulate_coefficients(program.spec, model)
+    is_converged = table is not None and table.status != "unfinished"
     # Reports take the table from here, because their functions may not read weights.
     has_table = is_converged or number >= run.input.rounds or run.input.may_end_early
     evaluated_at = clock()
@@ -455,7 +456,7 @@ def _evaluate_round(
         else compute_running_cost(stores, run, closed, evaluated_at, pauses),
         statistics=statistics,
         has_converged=is_converged,
-        coefficients=tabulate_coefficients(program.spec, model) if has_table else None,
+        coefficients=table if has_table else None,
         importance=dict([*rank_columns(program.spec, model, program).items()][: limits.MAX_RANKED_COLUMNS]) or None,
         min_score=min_score,
         doubt_score=doubt_score,

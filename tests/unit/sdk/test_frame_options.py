@@ -51,6 +51,7 @@ CASES = {
     "test_clients": Case(["south"]),
     "label_column": Case("size"),
     "learn": Case("numbers"),
+    "event_column": Case("label", others={"label_column": "heat", "model": "regression"}),
     "client_column": Case("home", OWNED),
     "ignore_column": Case("size"),
     "keep_column": Case("id", ROWS.assign(id=range(COUNT))),

@@ -118,7 +118,7 @@ def test_named_trees_refuse_an_option_of_networks_by_name():
 
 
 def test_another_name_is_refused():
-    with pytest.raises(Refused, match="--model is 'forest': expected trees or network"):
+    with pytest.raises(Refused, match="--model is 'forest': expected trees, regression or network"):
         run_command(*SIMULATE, "--task", "pumps", "--model", "forest")
 
 

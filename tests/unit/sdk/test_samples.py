@@ -98,7 +98,7 @@ def test_a_dataframe_of_any_length_gives_the_commands_file():
         ("--sample rows.csv --label-column stars", "too small to show whether there are others"),
         ("--sample rows.csv --learn numbers --classes a,b", "cannot be combined"),
         ("--sample rows.csv --hop 1s", "--hop is for"),
-        ("--sample rows.csv --model dinov2", "expected trees or network"),
+        ("--sample rows.csv --model dinov2", "expected trees, regression or network"),
         ("--sample rows.csv --input audio", "the sample has tables: expected sound"),
         ("--sample rows.csv --full", "--full is given with --sample"),
         ("--sample arrays.npz", "y goes up to 2"),
