@@ -121,7 +121,7 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
 def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells], str | None, bool]:
     """Return the tables, and the named columns of the first one that the owner does not ignore.
 
-    Also return the column of ids that was found, and whether further rows of some people are left out.
+    Also return the column of ids that was found, and whether people were found with several rows.
     """
     if options.format not in (None, "csv"):
         raise DataFileInvalid(f"format is {options.format}: only tables can be described")
@@ -133,9 +133,8 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     if not tables:
         raise DataFileInvalid(f"the tables in {folder} have no rows: expected at least one")
     ids = find_ids(tables, options)
-    rows = sum(map(len, tables))
-    persons = _find_repeated_people(tables, ids, options) if options.person_column is None else options.named_persons
-    if persons is not None:
+    found = _find_repeated_people(tables, ids, options) if options.person_column is None else None
+    if (persons := found or options.named_persons) is not None:
         tables = _one_row_of_each(tables, persons)
     first = tables[0]
     ignored = files.places(tables[0])[1]  # the positions of the ignored columns, including that of persons
@@ -158,7 +157,7 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
             raise DataFileInvalid(f"describe_anyway has {name}, which is never described: remove it there")
     remedy = "the columns of the first table, or ignore_column"
     cells: dict[str, Cells] = {name: [(table, table.place(name, remedy)) for table in tables] for name in names}
-    return tables, cells, ids, sum(map(len, tables)) < rows
+    return tables, cells, ids, found is not None
 
 
 def _find_repeated_people(tables: Sequence[Table], ids: str | None, options: SiteData) -> str | None:

@@ -89,7 +89,7 @@ class SiteColumns(Contract):
     counts_people: bool = Field(
         default=False,
         exclude_if=lambda counts: not counts,
-        description="Whether some people have several rows, of which it describes only one.",
+        description="Whether it has found people with several rows, of which it describes only one.",
     )
     can_pool: bool = Field(
         default=False,
