@@ -35,7 +35,7 @@ SECTIONS: Final = {
     "A device": "Device confirm_device forget_device_training",
     "Detection": "LocalDetector draw generate_scene",
     "Tasks and data": "Task get_task new_task update_task from_flower Examples TensorSpec ClientSettings "
-    "PhotographDetection LargePhotographDetection Dinov2Detection Linear Trees "
+    "PhotographDetection LargePhotographDetection Dinov2Detection Linear Trees Regression "
     "backbones inputs tables ClientSource ClientPart",
     "The constructs": "cdk.FederatedTraining cdk.Site",
 }

@@ -23,6 +23,7 @@ from edgetrain.cli import console
 from edgetrain.cli.confirming import confirm_share
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.numbers import share as parse_share
 from edgetrain.cli.options import Cores
 from edgetrain.common.whole_files import is_stream
 from edgetrain.errors import UsageError
@@ -75,6 +76,7 @@ def new(
     test_share: Annotated[
         float | None,
         typer.Option(
+            parser=parse_share,
             metavar="SHARE",
             help="Share of your examples for the test set. With 0, a regression is fitted to all rows.",
             show_default="0.2",

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.text.printable import printable
-from edgetrain.common.whole_files import check_writable, explain_write_errors, save_file
+from edgetrain.common.whole_files import write_files
+from edgetrain.common.whole_folders import update_folder
 from edgetrain.contracts import Description
 from edgetrain.contracts.sites.descriptions import SurvivalDescription, SurvivalPoint
 from edgetrain.sdk.models.predictions import as_spreadsheet_text
@@ -19,14 +20,6 @@ from edgetrain.sdk.sites.description_words import describe_log_rank, explain_fig
 PLOT_SETTINGS: Final = {"svg.fonttype": "none", "text.parse_math": False, "svg.hashsalt": "edgetrain"}
 #: The curves differ by more than their colours.
 MARKERS: Final = "os^Dv<>PX*"
-
-
-def check_folder(folder: Path) -> Path:
-    """Create the folder for a description's files, so that a wrong path is refused before the sites are asked."""
-    with explain_write_errors(folder):
-        folder.mkdir(parents=True, exist_ok=True)
-    check_writable(folder / "table.csv")
-    return folder
 
 
 def save_description(description: Description, folder: Path) -> list[str]:
@@ -43,12 +36,10 @@ def save_description(description: Description, folder: Path) -> list[str]:
         files["survival.svg"] = _draw_curves(survival, description.by)
         sentences += filter(None, [describe_log_rank(survival)])
     files["notes.txt"] = "".join(f"{printable(sentence)}.\n" for sentence in sentences)
-    if survival is None and (folder / "description.json").exists():
-        with explain_write_errors(folder):
-            (folder / "survival.csv").unlink(missing_ok=True)
-            (folder / "survival.svg").unlink(missing_ok=True)
-    for name, text in files.items():
-        save_file(folder / name, text)
+    with update_folder(folder) as update:
+        write_files(update.staged, {name: text.encode() for name, text in files.items()})
+        if survival is None and (folder / "description.json").exists():
+            update.obsolete.extend(name for name in ("survival.csv", "survival.svg") if (folder / name).exists())
     return [*files]
 
 

@@ -21,7 +21,7 @@ from edgetrain.clients.device.identity import check_api_url
 from edgetrain.clients.shared.data import choose_division, read_examples
 from edgetrain.clients.shared.needs import list_needs
 from edgetrain.clients.site.places import as_placed
-from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
+from edgetrain.clients.site.plain_words import POOLING, SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import (
     check_addressee,
     check_current,
@@ -198,6 +198,8 @@ def _explain_tasks(policy: SitePolicy, invitation: Invitation, say: Callable[[st
         say(f"{budget_words(policy.max_example_epsilon, specs.values())}.")
     if any("sums" in rules.shares for rules in policy.tasks.values()):
         say(f"{SUMS}.")
+    if any("statistics" in rules.shares and policy.count_pooled_sites(rules) for rules in policy.tasks.values()):
+        say(f"{POOLING}.")
     for task, spec in specs.items():
         if spec is not None:
             for need in list_needs(policy, policy.tasks[task], spec):

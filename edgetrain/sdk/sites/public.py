@@ -223,10 +223,11 @@ class Sites:
             UsageError: A column cannot give groups, times or events.
         """
         from edgetrain.common.text.paths import from_home
+        from edgetrain.common.whole_folders import check_folder
         from edgetrain.datasets.tables.descriptions import describe
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.sdk.sites.asking import Questions, choose_sites
-        from edgetrain.sdk.sites.description_files import check_folder, save_description
+        from edgetrain.sdk.sites.description_files import save_description
         from edgetrain.sdk.sites.inviting import find_keeper, name_to_be, site_store
         from edgetrain.sdk.sites.tasks import choose_follow_up, list_expected_words
         from edgetrain.server.state.fleet.enrolling import task_for_sites
@@ -237,7 +238,9 @@ class Sites:
         name = name_to_be(format_task_argument(task))
         spec = task_for_sites(session.federation.data, session.federation.models, name).spec
         follow_up = choose_follow_up(spec, label_column, event_column, time_step)
-        folder = None if save is None else check_folder(from_home(save))
+        folder = None if save is None else from_home(save)
+        if folder is not None:  # before the sites are asked, who would remember the description
+            check_folder(folder)
         store = site_store(session)
         connection = session.connection
         chosen = choose_sites(

@@ -185,8 +185,8 @@ _NOT_WITH_REGRESSIONS: Final = (
         "base_version",
         "it is fitted to this run's rows alone",
     ),
-    (Feature("`keep` `best`", lambda run: run.input.keep == "best"), "keep", _UNTIL_CONVERGED),
     (field_feature("patience"), "patience", _UNTIL_CONVERGED),
+    (Feature("`keep` `best`", lambda run: run.input.keep == "best"), "keep", _UNTIL_CONVERGED),
     (field_feature("target"), "target", _UNTIL_CONVERGED),
     (field_feature("personal"), "personal", "its result is one table of coefficients for all clients"),
 )

@@ -187,7 +187,11 @@ def test_a_persons_values_are_only_where_the_manual_says_also_after_an_erasure(a
     assert {run.learner and run.learner.name for run in runs} == {None, *LEARNERS}
     references = [json.loads(models.get(keys.model_file(task, 1, keys.REFERENCE_FILE))) for task in CASES]
     histograms = [one for reference in references for one in reference["counts"]["histograms"]]
-    find = cache(Search((one["centre"], one["scale"]) for one in histograms if one["name"] == "debt").find)
+    find = cache(
+        Search(
+            (one["centre"], one["scale"]) for one in histograms if (one["subject"], one["name"]) == ("column", "debt")
+        ).find
+    )
     scopes = {"user": ("edgetrain/predict", "edgetrain/detect", "edgetrain/contribute"), "admin": ("edgetrain/admin",)}
     tokens = {name: {"Authorization": f"Bearer {api.token_of(api.new_client(*own))}"} for name, own in scopes.items()}
 

@@ -28,11 +28,13 @@ from edgetrain import keys
 from edgetrain.common.application import copies
 from edgetrain.common.whole_folders import JOURNAL, UPDATE, list_files, recover_folder
 from edgetrain.common.x25519 import public_text
-from edgetrain.contracts import TrainedModel
+from edgetrain.contracts import Description, TrainedModel
 from edgetrain.errors import UsageError
 from edgetrain.sdk.models.saved_files import RECORD_FILE
 from edgetrain.sdk.simulation.kept_files import UNFINISHED_FILE
+from edgetrain.sdk.sites.description_files import save_description
 from edgetrain.sdk.sites.homes import Server
+from edgetrain.sdk.sites.public import Sites
 from tests.helpers.cli.parsing import ROOT_COMMAND
 from tests.helpers.disk_steps import (
     copy_each_step,
@@ -149,6 +151,16 @@ def answer_comparison(stage: Stage) -> None:
     )
 
 
+def answer_description(stage: Stage) -> None:
+    """Replace the questions to the sites, but not the saving of their description."""
+
+    def describe(*_, save, **__):
+        save_description(description := Description(sites=3, rows=90, min_group=10, columns=()), save)
+        return description
+
+    stage.patch.setattr(Sites, "describe", describe)
+
+
 def replace_job(stage: Stage) -> None:
     """Replace the process that trains with TensorFlow, and its many examples."""
     from training_jobs import local
@@ -233,6 +245,7 @@ WRITERS = {
     ),
     "models download --out": Writer("models download digits --out model", "model", "saved", prepare=publish_version),
     "compare --out": Writer("compare --task digits --out compared", "compared", prepare=answer_comparison),
+    "sites describe --save": Writer("sites describe --task soil --save paper", "paper", prepare=answer_description),
     "train --out": Writer("train --local --task digits --model mlp --out job", "job", prepare=replace_job),
     "app folder": Writer("app mine", "mine", "edited", copy_earlier_application),
     "site new --policy": Writer(

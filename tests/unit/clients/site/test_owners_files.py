@@ -38,7 +38,12 @@ def test_an_invitation_gives_a_cautious_policy_however_the_shell_has_saved_it(en
     policy = read_policy(Path("site.toml"))
     assert policy.tasks == {
         "toy": TaskPolicy(
-            data=DATA, programs=("a" * 64,), mask_keeper=KEEPER, min_sites=2, shares=("metrics", "statistics")
+            data=DATA,
+            programs=("a" * 64,),
+            mask_keeper=KEEPER,
+            min_sites=2,
+            min_pooled_sites=3,
+            shares=("metrics", "statistics"),
         )
     }
     assert (policy.account, "secret" in Path("site.toml").read_text()) == ("011122223333", False)
@@ -102,7 +107,8 @@ def test_the_policy_and_the_check_say_whose_the_keeper_is(changes, words):
     given = invitation(account=None, **changes)
     assert "epsilon" not in given.model_dump_json()  # earlier sites would refuse it
     site = new_site(given, "data", epsilon=False, progress=False)
-    rows, keeper = site.check().tasks[0].exposure
+    rows, *pooling, keeper = site.check().tasks[0].exposure
+    assert ["can read those totals" in one for one in pooling] == [True] * bool(given.mask_keeper)
     assert ("reconstruct rows" in rows, words in keeper, words in site.file.read_text()) == (True, True, True)
 
 

@@ -62,12 +62,18 @@ CASES = [
         "(--base-version) does not apply",
     ),
     *(
-        (draft(fields, task={"learner": LearnerSpec(name="regression", sums=1, max_term=1, rounds=1)}), words)
+        (
+            draft(
+                fields,
+                task={"learner": LearnerSpec(name="regression", sums=1, max_term=1, rounds=1, is_standalone=True)},
+            ),
+            words,
+        )
         for fields, words in [
             ({"base_version": 1}, "it is fitted to this run's rows alone"),
-            ({"keep": "best"}, "(--keep) does not apply"),
             ({"patience": 2}, "(--patience) does not apply"),
-            ({"target": {"metric": "accuracy", "value": 0.5}}, "(--target) does not apply"),
+            ({"keep": "best"}, "(--keep) does not apply"),
+            ({"target": {"metric": "accuracy", "value": 0.5}}, "target.metric does not apply"),
             ({"personal": True}, "one table of coefficients"),
         ]
     ),
