@@ -45,7 +45,7 @@ STUDIES: Final = (
     Study("medicaldata/opt", "OLS", "Clinic", "Birthweight", "Group Age BMI Diabetes Hypertension"),
     Study("mlmRev/Mmmec", "Poisson", "nation", "deaths", "expected uvb"),
     Study("survival/cancer", "PHReg", "inst", "time", "age sex ph.ecog wt.loss", "status"),
-    Study("survival/flchain", "PHReg", "sample.yr", "futime", "age sex kappa lambda creatinine mgus", "death"),
+    Study("survival/nwtco", "PHReg", "study", "edrel", "histol stage age", "rel"),
     Study(GENERATED, "Logit", "centre", "ill", " ".join(f"x{number}" for number in range(20))),
 )
 

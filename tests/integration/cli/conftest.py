@@ -25,7 +25,8 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     """Start a cloud with the application and the data of 20 clients."""
     made = Shell(tmp_path_factory.mktemp("cli") / "cloud")
     try:
-        up = made.run("up", "--detach", "--port", "0")
+        # Whether the detector could be added would depend on the network.
+        up = made.run("up", "--detach", "--port", "0", "--no-coco")
         assert len((up.stdout + up.stderr).splitlines()) <= 15
         made.run("data", "import", "--task", "digits", "--clients", "20", "--alpha", "0.3", "--model", "mlp")
         yield made

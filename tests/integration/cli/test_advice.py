@@ -38,7 +38,9 @@ def user(shell, tmp_path):
 
 
 def test_from_setup_to_the_model_of_that_run(user, shell, tmp_path):
-    first = user.elsewhere.run(*user.advice("setup"))
+    setup = user.elsewhere.run("setup", "--no-coco", "--data-dir", str(user.data_dir))
+    (advice,) = re.findall(r"`edgetrain (federate [^`]+)`", setup.stdout + setup.stderr)
+    first = user.elsewhere.run(*shlex.split(advice))
     version = int(re.search(r"model digits version (\d+)", first.stdout)[1])
     later = user.advice("federate", "--task", "digits", "--rounds", "1", "--clients-per-round", "2", "--detach")
     assert f"model digits version {version + 1}" in user.elsewhere.run(*later).stdout
