@@ -18,12 +18,12 @@ def write(name: str, *columns: str) -> None:
 
 
 def fit(family: str, centre: str, label: str, other: str, *inputs: str) -> None:
-    """Fit the pooled rows without gaps, and write the estimates and errors under Edgetrain's names."""
+    """Fit the pooled rows without gaps, and write the estimates and errors in the order of the columns."""
     import pandas as pd
     import statsmodels.api as sm
 
     table = pd.read_csv("table.csv").dropna()
-    x = pd.get_dummies(table[[*inputs]], prefix_sep="=", drop_first=True, dtype=float)
+    x = pd.concat([pd.get_dummies(table[[name]], drop_first=True, dtype=float) for name in inputs], axis=1)
     y = table[label]
     if family == "PHReg":
         result = sm.PHReg(y, x, table[other] == table[other].max(), strata=table[centre], ties="efron").fit()
