@@ -21,6 +21,11 @@ WITH_RARE: Final = "with_rare"
 SOURCE_COLUMN: Final = "sources"
 #: The key that is set if test rows are drawn by a quick hash.
 QUICK_DRAWS: Final = "quick_draws"
+#: The key of a tokenizer's `sha256` and `length`, and that of its file, compressed by zlib and written as base64.
+TOKENIZER: Final = "tokenizer"
+TOKENIZER_FILE: Final = "tokenizer_file"
+#: Stands for each token that a text lacks.
+NO_TOKEN: Final = -1
 
 
 def columns_document(entries: Sequence[Mapping[str, Any]], missing: Sequence[str]) -> dict[str, Any]:
@@ -39,9 +44,20 @@ def column_entries(document: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [{**entry, **notation} for entry, notation in zip(document["columns"], notations, strict=True)]
 
 
-def count_buckets(document: Mapping[str, Any] | None) -> int:
-    """Return how many model inputs all columns of free text have. Words are hashed into `buckets`, one input each."""
-    return 0 if document is None else sum(entry["buckets"] for entry in document["columns"] if entry["kind"] == "text")
+def count_text_inputs(document: Mapping[str, Any] | None) -> int:
+    """Return how many model inputs all columns of free text have: their `buckets` for hashed words, and their tokens."""
+    return sum(entry["buckets"] for entry in _list_texts(document)) + count_token_inputs(document)
+
+
+def count_token_inputs(document: Mapping[str, Any] | None) -> int:
+    """Return how many inputs are the ids of tokens. They are the last ones of an example."""
+    if document is None or TOKENIZER not in document:
+        return 0
+    return int(len(_list_texts(document)) * document[TOKENIZER]["length"])
+
+
+def _list_texts(document: Mapping[str, Any] | None) -> list[Mapping[str, Any]]:
+    return [] if document is None else [entry for entry in document["columns"] if entry["kind"] == "text"]
 
 
 def has_dates(document: Mapping[str, Any] | None) -> bool:
@@ -53,11 +69,12 @@ def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | No
     """Return the part of a stored form that says what a model's inputs mean.
 
     That is all but the notations, `IGNORED`, `WITH_RARE`, `SOURCE_COLUMN` and `QUICK_DRAWS`.
+    A tokenizer's checksum stands for its file, whose compressed bytes may differ between machines.
     Imported data record the checksum of this part, so a change to the rest needs no new import.
     """
     if document is None:
         return None
-    others = (NOTATIONS, IGNORED, WITH_RARE, SOURCE_COLUMN, QUICK_DRAWS)
+    others = (NOTATIONS, IGNORED, WITH_RARE, SOURCE_COLUMN, QUICK_DRAWS, TOKENIZER_FILE)
     return {name: value for name, value in document.items() if name not in others}
 
 

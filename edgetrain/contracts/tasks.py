@@ -23,7 +23,7 @@ from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model
 from edgetrain import keys, limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
 from edgetrain.contracts.client_sides import AUXILIARY, ONLY
-from edgetrain.contracts.columns import count_buckets
+from edgetrain.contracts.columns import count_text_inputs, count_token_inputs
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.learners import SUMS, LearnerSpec
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, choose_score, find_metric
@@ -287,8 +287,13 @@ class TaskSpec(Contract):
 
     @property
     def text_inputs(self) -> int:
-        """Return how many inputs are hashed words of text columns."""
-        return count_buckets(self.input_spec.columns)
+        """Return how many inputs are hashed words or tokens of text columns."""
+        return count_text_inputs(self.input_spec.columns)
+
+    @property
+    def token_inputs(self) -> int:
+        """Return how many inputs are the ids of tokens. They are the last ones of an example."""
+        return count_token_inputs(self.input_spec.columns)
 
     @property
     def has_fedsgd(self) -> bool:

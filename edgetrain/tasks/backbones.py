@@ -1,4 +1,4 @@
-"""Pretrained and fixed networks from which tasks for photographs, handwriting, logs and sound can start.
+"""Pretrained and fixed networks from which tasks for photographs, handwriting, logs, sound and text can start.
 
 `letters` was trained on generated writers (`edgetrain.datasets.synthetic.writers`) by
 `python -m tools.letters_backbone`, and has this project's licence.
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     import keras
 
     from edgetrain.inputs import Windows
+    from edgetrain.tables import Columns, Tokenizer
 
 #: The constants below belong to `letters`. This is the height and width of its images, in pixels.
 SIDE: Final = 28
@@ -208,6 +209,67 @@ def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
     from edgetrain.tasks.pretrained.whisper import build_network
 
     return build_network(samples, highest_hz)
+
+
+def tokenizer(name: str = "minilm", *, length: int | None = None) -> "Tokenizer":
+    """Return the tokenizer of a sentence encoder, for the `Columns` of a task. It is found as the weights are.
+
+    Args:
+        name: `minilm` or `multilingual`.
+        length: The most tokens of a text, up to 512; by default 256 for `minilm`, and 128 for `multilingual`.
+
+    Raises:
+        TaskInvalid: there is no such encoder.
+        PackageMissing: the file cannot be downloaded, or has other bytes than the published one.
+    """
+    from edgetrain.tables import Tokenizer
+    from edgetrain.tasks.pretrained.table import BACKBONES
+
+    files = {backbone.name: backbone.tokenizer for backbone in BACKBONES.values() if backbone.tokenizer}
+    if name not in files:
+        raise TaskInvalid(f"backbones.tokenizer got {name!r}: expected {' or '.join(files)}")
+    return Tokenizer(files[name].read(lambda _: None).decode(), BACKBONES[name].tokens if length is None else length)
+
+
+def minilm(columns: "Columns") -> "keras.Model":
+    """Return a frozen network from a table's row to features for a last layer, with a sentence encoder for English.
+
+    Each column of text gives 384 features of length 1. The row's other inputs follow,
+    standardised, and then six for each column of numbers, with which a linear layer learns a curve.
+
+    The weights are those of `sentence-transformers/all-MiniLM-L6-v2` (91 MB, of which a model keeps 34; Apache-2.0),
+    and are found as those of `efficientnet` are.
+
+    Args:
+        columns: The task's columns, with `tokenizer=edgetrain.backbones.tokenizer("minilm")`.
+
+    Raises:
+        TaskInvalid: the columns have another tokenizer.
+        PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
+    """
+    from edgetrain.tasks.pretrained.sentences import build_network
+    from edgetrain.tasks.pretrained.table import MINILM
+
+    return build_network(MINILM, columns)
+
+
+def multilingual(columns: "Columns") -> "keras.Model":
+    """Return a network like `minilm` for 50 languages. It takes twice the time.
+
+    The weights are those of `sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2` (471 MB, of which a model
+    keeps 140; Apache-2.0).
+
+    Args:
+        columns: The task's columns, with `tokenizer=edgetrain.backbones.tokenizer("multilingual")`.
+
+    Raises:
+        TaskInvalid: the columns have another tokenizer.
+        PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
+    """
+    from edgetrain.tasks.pretrained.sentences import build_network
+    from edgetrain.tasks.pretrained.table import MULTILINGUAL
+
+    return build_network(MULTILINGUAL, columns)
 
 
 def cepstra(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":

@@ -77,6 +77,8 @@ TRAIN_METRICS: Final = "train_metrics"
 DICE: Final = "dice"
 #: The task has a column of free text.
 TEXT_COLUMNS: Final = "text_columns"
+#: The task's columns have a tokenizer.
+TOKENS: Final = "tokens"
 #: The labels are numbers for each step or pixel.
 SHAPED_NUMBERS: Final = "shaped_numbers"
 #: The client decides classes by `thresholds`. Only measuring needs that, so others still train.
@@ -110,6 +112,7 @@ FEATURES: Final = frozenset(
         TREES_3,
         DICE,
         TEXT_COLUMNS,
+        TOKENS,
         SHAPED_NUMBERS,
         THRESHOLDS,
         HEADS,
@@ -156,6 +159,7 @@ def list_program_features(spec: TaskSpec | DetectorSpec, *, only_predicts: bool 
     needed = {
         TASK_FORMAT_2: spec.format >= 2,
         TEXT_COLUMNS: spec.text_inputs > 0,
+        TOKENS: spec.token_inputs > 0,
         SHAPED_NUMBERS: spec.has_shaped_numbers,
         THRESHOLDS: spec.thresholds is not None,
         INPUT + kind.name: not kind.is_baseline,

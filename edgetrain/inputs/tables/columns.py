@@ -2,7 +2,7 @@
 
 Each of `Number`, `Category`, `Date` and `Text` turns the cells of one column into one or more inputs. With `gaps=True`,
 a further input follows them, which is 1 where the cell has no value. `Columns` puts all inputs into one vector, in the
-order of the columns. The numbers are not standardised here: the model does that with `Columns.means` and
+order of the columns, and then the tokens of its texts if it has a tokenizer. The numbers are not standardised here: the model does that with `Columns.means` and
 `Columns.variances`.
 
 Users write these classes in a task's file, as `edgetrain.tables`. Imports and predictions both call `Columns.encode`,
@@ -27,7 +27,16 @@ from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_prove
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table, table_of_frame
-from edgetrain.inputs.tables.values import DateRule, for_gaps, read_categories, read_numbers, read_seconds, read_words
+from edgetrain.inputs.tables.tokens import Tokenizer
+from edgetrain.inputs.tables.values import (
+    DateRule,
+    for_gaps,
+    read_categories,
+    read_numbers,
+    read_seconds,
+    read_texts,
+    read_words,
+)
 from edgetrain.notes import Note
 
 #: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
@@ -39,7 +48,7 @@ UNMARKED_GAPS: Final = "are filled, but the task has no input that marks them"
 #: The number of inputs for a column of text: by default, and at most.
 BUCKETS = 4096
 MAX_BUCKETS = 65_536
-#: The most hashed inputs of all rows of a table: 2 GiB.
+#: The most inputs for text in all rows of a table: 2 GiB.
 MAX_TEXT_INPUTS: Final = 2**29
 #: Encoded columns wait until they have this many bytes in a row, and are then written this many rows at a time.
 MAX_WAITING_BYTES: Final = 64
@@ -204,7 +213,7 @@ class Date:
 @dataclass(frozen=True)
 class Text:
     """A column of free text. Each word sets one of `buckets` inputs, chosen by its hash.
-    A gap sets none; for `gaps` see `Number`.
+    A gap sets none; for `gaps` see `Number`. If the `Columns` have a tokenizer, `buckets` may be 0.
     """
 
     name: str
@@ -212,7 +221,7 @@ class Text:
     gaps: bool = False
 
     def __post_init__(self) -> None:
-        if type(self.buckets) is not int or not 1 < self.buckets <= MAX_BUCKETS:
+        if type(self.buckets) is not int or not (self.buckets == 0 or 1 < self.buckets <= MAX_BUCKETS):
             raise ValueError(
                 f"{self.name} has buckets={self.buckets!r}: expected a whole number from 2 to {MAX_BUCKETS:,}"
             )
@@ -251,6 +260,8 @@ class Columns:
         sources: The column of ids, such as a patient's, whose rows are all trained on or all tested.
         quick_draws: Draw the test rows of imports and simulations by a quicker hash, as tasks that are generated from
             large tables do. A change chooses other rows, so a model that was saved before may have trained on them.
+        tokenizer: Gives each `Text` the ids of its tokens as further inputs. They follow all others: the first token
+            of each such column, then the second of each, and so on.
     """
 
     added: tuple[str, ...] = ()
@@ -258,6 +269,7 @@ class Columns:
     with_rare: tuple[str, ...] = ()
     sources: str | None = None
     quick_draws: bool = False
+    tokenizer: Tokenizer | None = None
 
     def __init__(
         self,
@@ -268,10 +280,17 @@ class Columns:
         with_rare: Sequence[str] = (),
         sources: str | None = None,
         quick_draws: bool = False,
+        tokenizer: Tokenizer | None = None,
     ) -> None:
         if not columns or not all(isinstance(column, Column) for column in columns):
             raise TypeError("Columns takes at least one Number, Category, Date or Text")
+        texts = [column for column in columns if isinstance(column, Text)]
+        if tokenizer is not None and not (isinstance(tokenizer, Tokenizer) and texts):
+            raise TypeError("the `tokenizer` of Columns has to be a Tokenizer, and needs a Text among the columns")
+        if tokenizer is None and (empty := [text.name for text in texts if not text.buckets]):
+            raise ValueError(f"{empty[0]} has buckets=0: expected at least 2, or Columns with a `tokenizer`")
         self.columns = columns
+        self.tokenizer = tokenizer
         self.missing = tuple(map(str, missing))
         self.added = (added,) if isinstance(added, str) else tuple(map(str, added))
         self.ignored = (ignored,) if isinstance(ignored, str) else tuple(map(str, ignored))
@@ -284,6 +303,7 @@ class Columns:
             scales += column.scales
             if column.gaps:
                 scales.append((0.0, 1.0))
+        scales += [(0.0, 1.0)] * self.token_inputs
         #: For a model's first layers: the number of inputs, and what `keras.layers.Normalization` needs.
         self.width = len(scales)
         self.means = [mean for mean, _ in scales]
@@ -311,6 +331,7 @@ class Columns:
             with_rare=with_rare,
             sources=document.get(SOURCE_COLUMN),
             quick_draws=document.get(QUICK_DRAWS, False),
+            tokenizer=Tokenizer.of_json(document),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -319,12 +340,23 @@ class Columns:
         lists = {key: [*names] for key, names in named.items() if names}
         sources = {SOURCE_COLUMN: self.sources} if self.sources else {}
         draws = {QUICK_DRAWS: True} if self.quick_draws else {}
-        return {**columns_document([*map(describe_column, self.columns)], self.missing), **lists, **sources, **draws}
+        tokens = {} if self.tokenizer is None else self.tokenizer.to_json()
+        return columns_document([*map(describe_column, self.columns)], self.missing) | lists | sources | draws | tokens
+
+    @property
+    def texts(self) -> list[Text]:
+        """Return the columns of free text."""
+        return [column for column in self.columns if isinstance(column, Text)]
+
+    @property
+    def token_inputs(self) -> int:
+        """Return how many inputs are the ids of tokens. They are the last ones."""
+        return 0 if self.tokenizer is None else len(self.texts) * self.tokenizer.length
 
     @property
     def text_inputs(self) -> int:
-        """Return how many inputs are hashed words."""
-        return sum(column.buckets for column in self.columns if isinstance(column, Text))
+        """Return how many inputs are hashed words or tokens."""
+        return sum(text.buckets for text in self.texts) + self.token_inputs
 
     def locate_numbers(self) -> dict[int, Number]:
         """Return the columns of numbers by their position among the inputs."""
@@ -338,23 +370,26 @@ class Columns:
         return numbers
 
     def drop_added(self, x: Array) -> Array:
-        """Return examples as the task's first version encoded them.
+        """Return the inputs by which test rows are drawn: those of the task's first version.
 
-        The result is `x` itself if no input was added, or if all were.
+        Tokens count only for a text without hashed words, so that a tokenizer does not change the test rows.
+        The result is `x` itself if all inputs count, or none.
 
         Args:
             x: Examples as `encode` returns them.
         """
         added = {*self.added}
-        # `kept` has a flag for each input, in the order of an example. It stays empty if nothing was added.
+        # `kept` has a flag for each input, in the order of an example. It stays empty if all of them count.
         kept = list[bool]()
-        for column in self.columns if added else ():
+        for column in self.columns if added or self.tokenizer else ():
             are_old = [True] * len(column.scales)
             if isinstance(column, Category):
                 are_old = [name_category(column.name, value) not in added for value in column.values]
             kept += [is_old and column.name not in added for is_old in are_old]
             if column.gaps:
                 kept.append(column.name not in added)
+        if self.tokenizer is not None:
+            kept += [not text.buckets and text.name not in added for text in self.texts] * self.tokenizer.length
         return x.reshape(len(x), self.width)[:, kept] if any(kept) and not all(kept) else x
 
     def fill_added(self, table: Table) -> Table:
@@ -426,7 +461,11 @@ class Columns:
             if sum(part.itemsize * part.shape[1] for part in waiting) >= MAX_WAITING_BYTES:
                 begin = _fill(x, begin, waiting)
                 waiting = []
-        _fill(x, begin, waiting)
+        begin = _fill(x, begin, waiting)
+        if self.tokenizer is not None:
+            of_texts = [place for one, place in zip(self.columns, places, strict=True) if isinstance(one, Text)]
+            for number, place in enumerate(of_texts):
+                x[:, begin + number :: len(of_texts)] = self.tokenizer.encode(read_texts(table, place))
         return x
 
     def _read_frame(self, frame: Any) -> Table:
@@ -459,6 +498,7 @@ def replace_columns(old: Columns, columns: Sequence[Column]) -> Columns:
         with_rare=[name for name in old.with_rare if name not in removed],
         sources=old.sources,
         quick_draws=old.quick_draws,
+        tokenizer=old.tokenizer if any(isinstance(one, Text) for one in columns) else None,
     )
 
 

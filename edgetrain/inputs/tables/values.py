@@ -55,7 +55,7 @@ from edgetrain.inputs.tables.iso_times import read_iso_seconds
 from edgetrain.inputs.tables.marks import MarkRule, find_readings
 from edgetrain.inputs.tables.table import Table, count_words, index_words, or_decimal_mark
 from edgetrain.inputs.tables.totals import WORDS as TOTALS
-from edgetrain.inputs.tables.words import hash_words
+from edgetrain.inputs.tables.words import hash_words, spell_text
 from edgetrain.notes import Note
 
 #: What `read_categories` returns in place of a category's position, for a word that the task lacks and for a gap.
@@ -202,9 +202,14 @@ def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
     gaps = np.zeros(len(table), np.bool_)
     for row, cell in enumerate(table.columns[place].tolist()):
         gaps[row] = _is_empty(cell, table)
-        if not gaps[row] and (set_buckets := hash_words(cell, buckets)):
+        if buckets and not gaps[row] and (set_buckets := hash_words(cell, buckets)):
             x[row, [*set_buckets]] = 1 / math.sqrt(len(set_buckets))
     return x, gaps
+
+
+def read_texts(table: Table, place: int) -> list[str]:
+    """Return each cell as free text, which is empty for a gap."""
+    return ["" if _is_empty(cell, table) else spell_text(cell) for cell in table.columns[place].tolist()]
 
 
 def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[str, int]:

@@ -45,16 +45,19 @@ def are_sentences(texts: Collection[str]) -> bool:
     return 2 * sum(length >= MIN_WORDS for length in lengths) > len(texts)
 
 
-def hash_words(cell: Cell, buckets: int) -> set[int]:
-    """Return the indices of the buckets that a cell's tokens hash to. `buckets` is their total number.
+def spell_text(cell: Cell) -> str:
+    """Return a cell as free text.
 
-    A cell that is only a number is respelled first, so that `7.0` and `7` give the same tokens. Workbooks, JSON and
-    pandas keep only a number's value, and not how it was written.
+    A cell that is only a number is respelled, so that `7.0` and `7` give the same tokens. Workbooks, JSON and pandas
+    keep only a number's value, and not how it was written.
     """
     text = read_cell_text(cell)
-    if NUMBER.fullmatch(text) and math.isfinite(number := float(text)):
-        text = spell_number(number)
-    return {zlib.crc32(token.encode()) % buckets for token in split_words(text)}
+    return spell_number(number) if NUMBER.fullmatch(text) and math.isfinite(number := float(text)) else text
+
+
+def hash_words(cell: Cell, buckets: int) -> set[int]:
+    """Return the indices of the buckets that a cell's tokens hash to. `buckets` is their total number."""
+    return {zlib.crc32(token.encode()) % buckets for token in split_words(spell_text(cell))}
 
 
 def split_words(text: str) -> Iterator[str]:

@@ -37,6 +37,7 @@ from edgetrain.models.runtime import signatures
 from edgetrain.models.runtime.aligned import aligned_zeros
 from edgetrain.models.runtime.interpreters import Interpreters, padded
 from edgetrain.models.runtime.loading import load
+from edgetrain.models.runtime.padding import cut_padding, has_open_length, measure_lengths
 from edgetrain.models.runtime.saved_features import SavedFeatures
 
 Rows = npt.NDArray[np.int64]
@@ -120,7 +121,11 @@ class Features:
 
     def uncached(self, x: Array) -> Array:
         """Return the inputs of steps for examples that will not be seen again."""
-        return x if self._spec.features is None else self._computed(x, np.arange(len(x)))
+        if self._spec.features is None:
+            return x
+        order = self._order_by_length(x, np.arange(len(x)))
+        features = self._computed(x, order)
+        return features[order.argsort()] if self._cuts_padding else features
 
     def compute_views(self, images: Array) -> Array:
         """Return the inputs of steps for new views of images."""
@@ -149,8 +154,8 @@ class Features:
         keys = [*keys, *(key + b"flipped" for key in keys if mirrored)]
         for key in keys:  # first, so that new examples do not replace these
             self._touch(key)
-        # Rounded features take too long to compute some that may never be needed.
-        spare = () if self._spec.has_rounded_features else range(min(len(keys), self._capacity))
+        # Rounded features take too long to compute some that may never be needed, and a longer text slows its batch.
+        spare = () if self._spec.has_rounded_features or self._cuts_padding else range(min(len(keys), self._capacity))
         return partial(self._read, _Examples(x, keys, set(keys), iter(spare)))
 
     def take_notes(self) -> tuple[str, ...]:
@@ -166,6 +171,18 @@ class Features:
         if sentence not in self._notes:
             self._notes[sentence] = True
             logger.info(sentence)  # a function has only its log
+
+    @cached_property
+    def _cuts_padding(self) -> bool:
+        """Whether the frozen layers take examples without their padding."""
+        if not self._spec.token_inputs:
+            return False
+        runner = self._interpreters.first.get_signature_runner(signatures.INFER_FEATURES)
+        return has_open_length(runner.get_input_details()[signatures.X])
+
+    def _order_by_length(self, x: Array, rows: Rows) -> Rows:
+        """Return the positions among `rows` in the order in which to compute them, so that batches have little padding."""
+        return measure_lengths(x[rows]).argsort(stable=True) if self._cuts_padding else np.arange(len(rows))
 
     @cached_property
     def _saved(self) -> SavedFeatures | None:
@@ -210,7 +227,9 @@ class Features:
                 )
             else:
                 features[number] = np.frombuffer(body, "<f4")
-        waiting = iter(missing.values())
+        wanted = [*missing.values()]
+        order = self._order_by_length(examples.x, rows[[first for first, *_ in wanted]])
+        waiting = (wanted[position] for position in order)
         while group := list(islice(waiting, self.at_once)):
             # Equal examples have one key, so only the first of them is computed, and all get its features.
             for numbers, fresh in zip(group, self._fresh(examples, [rows[first] for first, *_ in group]), strict=True):
@@ -307,6 +326,8 @@ class Features:
         # off.
         size = self._spec.features_batch
         parts = (images_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
+        if self._cuts_padding:
+            parts = (cut_padding(part) for part in parts)
         results = self._interpreters.map(
             signatures.INFER_FEATURES, ({signatures.X: padded(one, size)} for one in parts)
         )

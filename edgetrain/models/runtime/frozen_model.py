@@ -15,6 +15,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.models.runtime.padding import cut_padding, has_open_length
 
 #: The output before a final softmax or sigmoid.
 LOGITS: Final = "logits"
@@ -73,6 +74,8 @@ class FrozenModel:
             raise ProgramInvalid(f"{name} is not a model that LiteRT can load: {error}") from error
         wanted = self.interpreter.get_input_details()[0]
         self._input = wanted
+        #: Whether the examples end in tokens, whose padding is cut off.
+        self.cuts_padding = has_open_length(wanted)
         self.shape = tuple(int(side) for side in wanted["shape"][1:])
         self.outputs: dict[str, int] = {
             detail["name"]: detail["index"] for detail in self.interpreter.get_output_details()
@@ -115,7 +118,8 @@ class FrozenModel:
             ProgramInvalid: it is not a model for such examples.
         """
         try:
-            self.interpreter.set_tensor(self._input["index"], self.encoded(example).reshape(1, *self.shape))
+            batch = self.encoded(example).reshape(1, *self.shape)
+            self._set_input(cut_padding(batch) if self.cuts_padding else batch)
             with known_causes():
                 self.interpreter.invoke()
         except (ValueError, RuntimeError) as error:
@@ -123,18 +127,21 @@ class FrozenModel:
         return self.read(output)
 
     def run_batch(self, examples: Array, output: str) -> Array:
-        """Return an output for each example, after which `run` no longer works.
+        """Return an output for each example.
 
         Raises LiteRT's errors if the batch size is fixed.
         """
-        shape = len(examples), *self.shape
-        if tuple(self._input["shape"]) != shape:
-            self.interpreter.resize_tensor_input(self._input["index"], shape)
-            self.interpreter.allocate_tensors()
-            self._input["shape"] = shape
-        self.interpreter.set_tensor(self._input["index"], self.encoded(examples).reshape(shape))
+        self._set_input(self.encoded(examples).reshape(len(examples), *self.shape))
         self.interpreter.invoke()
         return self._decode(self.interpreter.get_tensor(self.outputs[output]), output, None)
+
+    def _set_input(self, batch: Array) -> None:
+        """Give the interpreter a batch, after resizing it if the last one had another shape."""
+        if tuple(self._input["shape"]) != batch.shape:
+            self.interpreter.resize_tensor_input(self._input["index"], batch.shape)
+            self._input["shape"] = batch.shape
+            self.interpreter.allocate_tensors()
+        self.interpreter.set_tensor(self._input["index"], batch)
 
     def encoded(self, values: Array) -> Array:
         """Return numbers in the type of the model's input: for a quantised one, their nearest levels."""

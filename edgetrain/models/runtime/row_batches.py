@@ -41,7 +41,8 @@ class RowBatches:
         self._spec = spec
         self._model = model
         self._output = output
-        self._is_usable = True
+        # In a batch, each text would take as long as the longest.
+        self._is_usable = not model.cuts_padding
 
     def run(self, x: Array) -> Array | None:
         """Return the outputs for all rows, or None if the caller has to ask the model for each."""

@@ -9,7 +9,7 @@ Importing this module imports TensorFlow.
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from math import prod, sqrt
-from typing import Any
+from typing import Any, Final
 from unittest.mock import patch
 
 import numpy as np
@@ -17,11 +17,16 @@ import numpy.typing as npt
 from keras import Model, layers
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.contracts.heads import locate_heads
 from edgetrain.tasks.compiler.built_programs import Ids
 from edgetrain.tasks.compiler.differentiating.settings import own_layers
 from edgetrain.tasks.compiler.lowering import title_of
 from edgetrain.tasks.keras_internals import built_shape, get_keras_mask, layers_within
+from edgetrain.tasks.pretrained.table import MARK
+
+#: Random tokens have ids below this, which every tokenizer has.
+FEW_TOKENS: Final = 100
 
 
 def ids_of(model: Any) -> tuple[Ids, ...]:
@@ -90,6 +95,9 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
     if padding is not None:
         for example in x:
             example[rng.integers(1, len(example) + 1) :] = padding
+    for tokens in x[:, -spec.token_inputs :] if spec.token_inputs else ():
+        tokens[:] = rng.integers(FEW_TOKENS, size=len(tokens))
+        tokens[rng.integers(1, len(tokens) + 1) :] = NO_TOKEN
     return x
 
 
@@ -157,4 +165,5 @@ def _padding_of(model: Any) -> float | None:
 
 
 def _of_kind(model: Any, kind: type) -> list[Any]:
-    return [layer for layer in layers_within(model) if isinstance(layer, kind)]
+    # A backbone takes any numbers, so its layers are left out.
+    return [layer for layer in layers_within(model) if isinstance(layer, kind) and not hasattr(layer, MARK)]

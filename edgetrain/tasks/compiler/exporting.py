@@ -41,6 +41,7 @@ from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.half_precision import shrink_file
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import LoweredNetwork
+from edgetrain.tasks.compiler.open_length import open_length
 from edgetrain.tasks.compiler.planning import NoPlan, plan_of
 from edgetrain.tasks.compiler.train_signature import with_train
 from edgetrain.tasks.compiler.variables import (
@@ -131,6 +132,8 @@ def export_program(
     # `constants` counts the frozen numbers, which are stored in the file and may fit into a smaller type.
     if spec.constants:
         program = shrink_file(program)
+    if signatures.INFER_FEATURES in by_name:
+        program = open_length(program, spec, signatures.INFER_FEATURES)
     return with_train(program) if is_train_derived else program
 
 
@@ -160,7 +163,7 @@ def export_front(front: Any, spec: TaskSpec) -> bytes:
         raise lacking(front, str(error)) from error
     # Simulations share features that are rounded to bytes. The file then has to compute them with the same operators as
     # the training program, and so is shrunk in the same way.
-    return shrink_file(program) if spec.has_rounded_features else program
+    return open_length(shrink_file(program) if spec.has_rounded_features else program, spec, signatures.INFER_FEATURES)
 
 
 def slow_because(model: Any, spec: TaskSpec) -> str | None:

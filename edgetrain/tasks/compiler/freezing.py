@@ -29,6 +29,7 @@ from edgetrain.tasks.compiler.half_precision import shrink_file
 from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
 from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
 from edgetrain.tasks.compiler.lowering.rows import rows_of
+from edgetrain.tasks.compiler.open_length import open_length
 from edgetrain.tasks.compiler.variables import program_weights
 from edgetrain.tasks.tensorflow_internals import convert_variables_to_constants_v2, without_call_stacks
 
@@ -131,7 +132,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
     else:
         graph = concrete.graph
         program = frozen_program_of(concrete.graph, [INPUT], names)
-    return Frozen(graph, shrink_file(program))
+    return Frozen(graph, open_length(shrink_file(program), spec))
 
 
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:

@@ -106,9 +106,7 @@ def halves_of(model: Any, *, always: bool = False) -> Halves | None:
 def frozen_numbers(model: Any) -> int:
     """Return how many values of a model do not change during training."""
     moving = {id(variable) for variable in program_variables(model).values()}
-    fixed = (
-        variable for variable in model.variables if id(variable) not in moving and variable.dtype.startswith("float")
-    )
+    fixed = (variable for variable in model.variables if id(variable) not in moving and _is_weight(variable))
     return sum(prod(variable.shape) for variable in fixed)
 
 
@@ -153,10 +151,7 @@ class _Cut:
     def _replace_layer(self, layer: Any) -> Callable[..., Any]:
         """Return the function that replaces a layer while the graph is executed."""
         variables = getattr(layer, "variables", [])
-        # A variable that is not a float is taken for the state of a random generator, such as that of a dropout.
-        changes_in_training = any(
-            id(variable) in self._learned or not variable.dtype.startswith("float") for variable in variables
-        )
+        changes_in_training = any(id(variable) in self._learned or not _is_weight(variable) for variable in variables)
         # A nested model may begin with frozen layers, so the cut may lie inside it.
         if changes_in_training and _is_graph(layer):
             return self._inside(layer)
@@ -193,6 +188,11 @@ class _Cut:
             self.inputs.append(Input(value.shape[1:], dtype=value.dtype))
             return self.inputs[-1]
         return self.inputs[places.index(id(value))]
+
+
+def _is_weight(variable: Any) -> bool:
+    """Return whether a variable has floats or quantised numbers. Any other is the state of a random generator."""
+    return bool(variable.dtype.startswith("float") or variable.dtype == "int8")
 
 
 def _is_graph(layer: Any) -> bool:

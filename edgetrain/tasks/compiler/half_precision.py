@@ -73,7 +73,7 @@ def halve_kernels(file: bytes, operators: tuple[int, ...] = WITH_KERNELS, *, tri
     code.builtinCode = code.deprecatedBuiltinCode = schema.BuiltinOperator.DEQUANTIZE
     code.version = version
     model.operatorCodes.append(code)
-    return _pack(model, buffers, len(file))
+    return pack_model(model, buffers, len(file))
 
 
 def _replace_uniform_constants(file: bytes) -> bytes:
@@ -100,7 +100,7 @@ def _replace_uniform_constants(file: bytes) -> bytes:
                 model.buffers.append(schema.BufferT())
                 # The new buffer has one float32. The old one may be shared with other tensors, so it is not changed.
                 model.buffers[-1].data = data[:4]
-    return _pack(model, buffers, len(file)) if buffers else file
+    return pack_model(model, buffers, len(file)) if buffers else file
 
 
 def _can_broadcast(model: Any, graph: Any, operator: Any, side: int) -> bool:
@@ -126,7 +126,7 @@ def _has_buffer(file: bytes, is_wanted: Callable[[Any], bool]) -> bool:
     return any(block.DataLength() >= MIN_BYTES and is_wanted(block.DataAsNumpy()) for block in blocks)
 
 
-def _pack(model: Any, replaced: set[int], size: int) -> bytes:
+def pack_model(model: Any, replaced: set[int], size: int) -> bytes:
     """Return a model's file of about this `size`, without those `replaced` buffers that no tensor has any longer."""
     for unused in replaced - {tensor.buffer for graph in model.subgraphs for tensor in graph.tensors}:
         model.buffers[unused].data = None

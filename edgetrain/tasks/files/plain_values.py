@@ -14,12 +14,13 @@ import numpy as np
 
 from edgetrain.contracts import Contract
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number, Text
+from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.tasks.base import ModelShapes
 from edgetrain.tasks.compiler.built_programs import Ids
 
 CONTRACTS: Final = "edgetrain.contracts."
 #: Besides the contracts: the classes whose objects are nothing but their attributes.
-RECORDS: Final = {kind.__name__: kind for kind in (Category, Columns, Date, Ids, ModelShapes, Number, Text)}
+RECORDS: Final = {kind.__name__: kind for kind in (Category, Columns, Date, Ids, ModelShapes, Number, Text, Tokenizer)}
 CONTAINERS: Final = {"list": list, "tuple": tuple}
 
 

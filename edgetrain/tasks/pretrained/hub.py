@@ -24,7 +24,7 @@ MAX_TIMEOUT_SECONDS: Final = 86_400
 
 @dataclass(frozen=True)
 class HubWeights:
-    """The file of weights in one revision of a repository on the hub, with its checksum and its size in bytes."""
+    """A file, usually of weights, in one revision of a repository on the hub, with its checksum and its size in bytes."""
 
     repository: str
     revision: str
@@ -32,6 +32,7 @@ class HubWeights:
     size: int
     #: The checksum of the same file in float16, if the network needs no more digits. A training job gets that one.
     half_sha256: str | None = None
+    file: str = WEIGHTS_FILE
 
     @property
     def name(self) -> str:
@@ -41,7 +42,11 @@ class HubWeights:
     @property
     def path(self) -> str:
         """Return where the file is in the folder that `FOLDER_VARIABLE` names."""
-        return f"{self.name}/{WEIGHTS_FILE}"
+        return f"{self.name}/{self.file}"
+
+    def beside(self, file: str, sha256: str, size: int) -> HubWeights:
+        """Return another file of the same revision."""
+        return HubWeights(self.repository, self.revision, sha256, size, file=file)
 
     def read(self, say: Callable[[str], None], *, fail_fast: bool = False) -> bytes:
         """Return the file's bytes from the user's folder, from Edgetrain's cache, or through the hub's client.
@@ -61,12 +66,12 @@ class HubWeights:
         except OSError as error:
             raise PackageMissing(
                 f"{file} cannot be read ({error.strerror or error}): "
-                f"expected {WEIGHTS_FILE} of {self.repository} there; without {FOLDER_VARIABLE} it is downloaded"
+                f"expected {self.file} of {self.repository} there; without {FOLDER_VARIABLE} it is downloaded"
             ) from error
         if hashlib.sha256(body).hexdigest() not in (self.sha256, self.half_sha256):
             # The hub's cache holds a link; the client would link the damaged file again.
             raise PackageMissing(
-                f"{file} is not {WEIGHTS_FILE} of {self.repository}, which has the SHA-256 {self.sha256}: "
+                f"{file} is not {self.file} of {self.repository}, which has the SHA-256 {self.sha256}: "
                 f"delete {file.resolve()}, and run the command again"
             )
         return body
@@ -75,28 +80,29 @@ class HubWeights:
         if folder := os.environ.get(FOLDER_VARIABLE):
             return from_home(folder) / self.path
         # A user whose download has failed is asked to save the file here. Downloads go to the hub client's own cache.
-        cached = writable_folder(self.name) / WEIGHTS_FILE
+        cached = writable_folder(self.name) / self.file
         return cached if cached.exists() else self._download(cached, say, fail_fast=fail_fast)
 
     def _download(self, target: Path, say: Callable[[str], None], *, fail_fast: bool) -> Path:
         from huggingface_hub import constants, get_hf_file_metadata, hf_hub_download, hf_hub_url, try_to_load_from_cache
 
-        cached = try_to_load_from_cache(self.repository, WEIGHTS_FILE, revision=self.revision)
+        cached = try_to_load_from_cache(self.repository, self.file, revision=self.revision)
         if isinstance(cached, str):
             return Path(cached)
         # The download reads this constant, whatever it is given.
         constants.HF_HUB_ETAG_TIMEOUT = min(constants.HF_HUB_ETAG_TIMEOUT, MAX_TIMEOUT_SECONDS)
-        say(f"downloading {self.repository} ({self.size / 1e6:.0f} MB) from the Hugging Face hub")
+        what = self.repository if self.file == WEIGHTS_FILE else f"{self.file} of {self.repository}"
+        say(f"downloading {what} ({max(self.size / 1e6, 1):.0f} MB) from the Hugging Face hub")
         try:
             if fail_fast:
-                url = hf_hub_url(self.repository, WEIGHTS_FILE, revision=self.revision)
+                url = hf_hub_url(self.repository, self.file, revision=self.revision)
                 # The answer is not needed: this only raises if the hub does not respond in time.
                 get_hf_file_metadata(url, timeout=constants.HF_HUB_ETAG_TIMEOUT)
-            return Path(hf_hub_download(self.repository, WEIGHTS_FILE, revision=self.revision))
+            return Path(hf_hub_download(self.repository, self.file, revision=self.revision))
         # The client passes on the errors of its HTTP libraries, which differ between its releases.
         except Exception as error:
             cause = error.__cause__ or error
             raise HubUnavailable(
                 f"{self.repository} could not be downloaded from the Hugging Face hub ({type(cause).__name__}: "
-                f"{cause}): try again, or download its file {WEIGHTS_FILE} on another machine and save it as {target}"
+                f"{cause}): try again, or download its file {self.file} on another machine and save it as {target}"
             ) from error

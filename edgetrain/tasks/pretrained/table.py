@@ -18,6 +18,11 @@ from edgetrain.tasks.pretrained.hub import HubWeights
 
 #: The choice of `--model` without a backbone.
 SMALL: Final = "small"
+#: The `kind` of a sentence encoder, and the choice of `--model` for free text without one.
+TEXT: Final = "text-column"
+HASHING: Final = "hashing"
+#: The name of a tokenizer's file, on the hub and in exports.
+TOKENIZER_FILE: Final = "tokenizer.json"
 #: The attribute of a Keras layer that names the backbone to which the layer belongs.
 MARK: Final = "edgetrain_backbone"
 
@@ -27,7 +32,7 @@ class Backbone:
     """A pretrained network, which `edgetrain.backbones.<name>` builds."""
 
     name: str
-    #: The kind of input that it takes, as the option for such data is called: `images` or `audio`.
+    #: The kind of input that it takes, as the option for such data is called: `images`, `audio` or `text-column`.
     kind: str
     #: The words that follow "a linear layer on" in `describe_network`.
     description: str
@@ -38,6 +43,9 @@ class Backbone:
     notice: str
     #: Source text: the arguments that a generated task's file passes to the backbone's function after the input's size.
     arguments: tuple[str, ...] = ()
+    #: For text: the file `tokenizer.json` on the hub, and the most tokens of a text, as its authors recommend.
+    tokenizer: HubWeights | None = None
+    tokens: int = 0
 
     def read_files(self, say: Callable[[str], None] = lambda _: None) -> dict[str, bytes]:
         """Return its files by their paths in a folder of pretrained weights. `say` receives a line before a download.
@@ -49,14 +57,14 @@ class Backbone:
 
         if self.weights is None:
             return objects.pretrained_files()
-        return {self.weights.path: self.weights.read(say)}
+        return {file.path: file.read(say) for file in (self.weights, self.tokenizer) if file is not None}
 
     def read_tensors(self) -> dict[str, Any]:
         """Return the arrays in its file from the hub, by their published names."""
         from safetensors.numpy import load
 
-        # A backbone from the hub has exactly one file.
-        (body,) = self.read_files().values()
+        # The weights are the first file of a backbone from the hub.
+        body, *_ = self.read_files().values()
         if self.weights and self.weights.half_sha256:
             # A training job gets the file in float16 (`read_job_files`). Rounding here gives the same weights from
             # both.
@@ -70,7 +78,7 @@ class Backbone:
         if self.weights and self.weights.half_sha256:
             body = save({name: values.astype("float16") for name, values in self.read_tensors().items()})
             if hashlib.sha256(body).hexdigest() == self.weights.half_sha256:  # another release may write other bytes
-                return {self.weights.path: body}
+                return self.read_files() | {self.weights.path: body}
         return self.read_files()
 
     def read_notice(self) -> bytes:
@@ -164,18 +172,69 @@ and rounded the weights to float16. They may have been trained further.
 
 """,
 )
-BACKBONES: Final = {backbone.name: backbone for backbone in (EFFICIENTNET, MOBILENET, DINOV2, WHISPER)}
+SENTENCE_NOTICE: Final = """This model contains {weights.name} (N. Reimers, I. Gurevych and others). The weights
+and the tokenizer come from the files model.safetensors and tokenizer.json of
+{weights.repository} on the Hugging Face hub,
+revision {weights.revision},
+which is licensed under the Apache License, Version 2.0, below.
+
+Edgetrain changed the weights: it removed the pooler, shortened the table of positions, and rounded the table of
+words to 8 bits and the others to 16.
+
+"""
+_MINILM_WEIGHTS: Final = HubWeights(
+    repository="sentence-transformers/all-MiniLM-L6-v2",
+    revision="1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
+    sha256="53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db",
+    size=90_868_376,
+    half_sha256="a2a752a06f9acd50e5b3f97d498913b3cc604b7e63b3ea3457f93110ddbbb484",
+)
+MINILM: Final = Backbone(
+    name="minilm",
+    kind=TEXT,
+    description="all-MiniLM-L6-v2, a sentence encoder for English, and on hashed words",
+    weights=_MINILM_WEIGHTS,
+    notice=SENTENCE_NOTICE,
+    tokenizer=_MINILM_WEIGHTS.beside(
+        TOKENIZER_FILE, "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037", 466_247
+    ),
+    tokens=256,
+)
+_MULTILINGUAL_WEIGHTS: Final = HubWeights(
+    repository="sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
+    revision="e8f8c211226b894fcb81acc59f3b34ba3efd5f42",
+    sha256="eaa086f0ffee582aeb45b36e34cdd1fe2d6de2bef61f8a559a1bbc9bd955917b",
+    size=470_641_600,
+    half_sha256="1ef46288107e74993283511d00f127168b4723ba7d8c93859386b709f12b730d",
+)
+MULTILINGUAL: Final = Backbone(
+    name="multilingual",
+    kind=TEXT,
+    description="paraphrase-multilingual-MiniLM-L12-v2, a sentence encoder for 50 languages, and on hashed words",
+    weights=_MULTILINGUAL_WEIGHTS,
+    notice=SENTENCE_NOTICE,
+    tokenizer=_MULTILINGUAL_WEIGHTS.beside(
+        TOKENIZER_FILE, "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8", 9_081_518
+    ),
+    tokens=128,
+)
+BACKBONES: Final = {one.name: one for one in (EFFICIENTNET, MOBILENET, DINOV2, WHISPER, MINILM, MULTILINGUAL)}
 
 
 def list_networks(kind: str) -> list[str]:
     """Return the choices of `--model` for a new task with this kind of input."""
-    return [*(name for name, backbone in BACKBONES.items() if backbone.kind == kind), SMALL]
+    return [
+        *(name for name, backbone in BACKBONES.items() if backbone.kind == kind),
+        HASHING if kind == TEXT else SMALL,
+    ]
 
 
 def describe_network(name: str) -> str:
     """Return a phrase that says what a choice of `--model` is."""
     if name == SMALL:
         return "a small network that learns from nothing"
+    if name == HASHING:
+        return "a small network on hashed words"
     return f"a linear layer on {BACKBONES[name].description}"
 
 

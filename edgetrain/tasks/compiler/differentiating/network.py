@@ -43,7 +43,7 @@ from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.losses import keras_loss_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
 from edgetrain.tasks.keras_internals import get_keras_mask
-from edgetrain.tasks.pretrained.table import DINOV2, find_backbones
+from edgetrain.tasks.pretrained.table import DINOV2, MINILM, MULTILINGUAL, find_backbones
 
 #: An operator's type -> the function that computes its outputs with other operators, also inside loops.
 REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
@@ -63,6 +63,8 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
 )
 #: Other replacements for a model with many batch normalisations (`is_deep`), which keep its program small.
 OF_DEEP_NETWORKS: Final[Mapping[str, Replacement]] = {**Depthwise(by_rows=True).replacements, **products.WITH_PADS}
+#: The backbones that spend much of their time in GELUs, which become LiteRT's own operator.
+TRANSFORMERS: Final = {DINOV2.name, MINILM.name, MULTILINGUAL.name}
 
 
 class Differentiated:
@@ -119,7 +121,7 @@ class Differentiated:
 
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the model's output for x [batch, ...], the same as Keras's."""
-        fusing = {"Erfc": _keep_backbone_gelu} if DINOV2.name in find_backbones(self._model) else {}
+        fusing = {"Erfc": _keep_backbone_gelu} if TRANSFORMERS & {*find_backbones(self._model)} else {}
         (answer,) = self._inference(x.shape[0]).repeated([x, *weights], {**self._replacements, **fusing})
         return answer
 
@@ -204,8 +206,8 @@ class Differentiated:
 
 
 def _keep_backbone_gelu(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-    """Keep an erfc of DINOv2, which the converter makes part of LiteRT's much faster GELU; replace any other."""
-    is_fused = DINOV2.name in operation.name and "/Gelu" in operation.name
+    """Keep an erfc of a transformer, which the converter makes part of LiteRT's much faster GELU; replace any other."""
+    is_fused = any(name in operation.name for name in TRANSFORMERS) and "/Gelu" in operation.name
     return again(operation, inputs) if is_fused else REPLACEMENTS["Erfc"](operation, inputs)
 
 

@@ -22,6 +22,7 @@ from edgetrain.tasks.compiler.differentiating.normalizing import fused, fused_la
 from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent, scanning
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED, SCOPE, unusable
 from edgetrain.tasks.keras_internals import layers_within
+from edgetrain.tasks.pretrained.table import MARK
 
 #: Regularizers that sum over all numbers, so that padding can be excluded.
 SUMS: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
@@ -74,7 +75,8 @@ def check_layers(model: Any) -> None:
         penalty = getattr(layer, "activity_regularizer", None)
         if penalty is not None and type(penalty) not in SUMS:
             raise unusable(layer, f"activity_regularizer {type(penalty).__name__}: expected L1, L2 or L1L2")
-        if layer.dtype_policy.name != "float32":
+        # A backbone may keep frozen weights in int8.
+        if layer.dtype_policy.name != "float32" and (layer.trainable or not hasattr(layer, MARK)):
             raise unusable(layer, f"dtype {layer.dtype_policy.name}: expected float32")
 
 

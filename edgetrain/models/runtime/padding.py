@@ -1,0 +1,31 @@
+"""Cut the padding off examples that end in tokens, so that a sentence encoder spends no time on it (ADR 54).
+
+A LiteRT file says that it takes such shorter examples by leaving the length of its input open. The compiler does that
+only if the results stay the same (`edgetrain.tasks.compiler.open_length`).
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts.columns import NO_TOKEN
+
+#: An open side in LiteRT's shapes.
+OPEN = -1
+
+
+def has_open_length(details: Mapping[str, Any]) -> bool:
+    """Return whether the input that LiteRT describes with these details takes examples without their padding."""
+    return [*details["shape_signature"][1:]] == [OPEN]
+
+
+def measure_lengths(x: Array) -> Array:
+    """Return how many numbers each example of `x` [examples, width] has before its padding."""
+    return np.asarray(x.shape[1] - (x[:, ::-1] != NO_TOKEN).argmax(1))
+
+
+def cut_padding(x: Array) -> Array:
+    """Return examples [examples, width] without the padding that all of them have."""
+    return x[:, : measure_lengths(x).max()]
