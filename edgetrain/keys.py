@@ -214,6 +214,8 @@ CLIENT_FILE: Final = "client_model.json"
 #: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
 USAGE_FILE: Final = "USAGE.md"
 USAGE_FACTS_FILE: Final = "usage.json"
+#: In a saved folder: the tokenizer of its texts, for the library `tokenizers`. The hub has the same name for it.
+TOKENIZER_FILE: Final = "tokenizer.json"
 #: In a saved folder: the table of a regression.
 COEFFICIENTS_FILE: Final = "coefficients.csv"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.

@@ -6,11 +6,13 @@ describes these inputs, and `split_by_column` makes them from stored examples.
 `edgetrain/tasks/export/tables/` builds and checks that model, here also called the *graph*, and `edgetrain/sdk/models/`
 describes and feeds it. In a stored example, the encoded columns follow each other in one vector (`columns.py`): a
 `Number` is one value, a `Category` is one-hot, and dates and free text have several values. A *gap* is a missing cell.
-A column with `gaps` ends in one more value, which is 1 for a gap.
+A column with `gaps` ends in one more value, which is 1 for a gap. The ids of the texts' tokens follow all columns.
+In the graph, they end the input of their text.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
+from itertools import count
 from typing import Final
 
 import numpy as np
@@ -18,7 +20,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import TaskSpec
-from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
 from edgetrain.inputs.tables.matching import find_columns
 
 #: The value of ONNX's `producer_name` in such a model's file.
@@ -35,6 +37,13 @@ class ColumnInput:
     name: str
     begin: int
     width: int
+    #: The positions of a text's tokens in an example.
+    tokens: range = range(0)
+
+    @property
+    def places(self) -> list[int]:
+        """The positions of all the column's numbers in an example."""
+        return [*range(self.begin, self.begin + self.width), *self.tokens]
 
     @property
     def is_encoded(self) -> bool:
@@ -51,7 +60,7 @@ class ColumnInput:
     @property
     def shape(self) -> tuple[int, ...]:
         """The input's shape for one row of the table, without the batch axis."""
-        return (self.width,) if self.is_encoded else ()
+        return (len(self.places),) if self.is_encoded else ()
 
 
 def find_input_columns(spec: TaskSpec) -> Columns | None:
@@ -70,13 +79,17 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
     taken = {"", *columns.names}
     seen = {""}
     begin = 0
+    first_tokens = count(columns.width - columns.token_inputs)
     for column in columns.columns:
         name = find_free_name(column.name, taken) if column.name in seen else column.name
         taken.add(name)
         seen.add(name)
         # `scales` has an entry for each of the column's values, and `gaps` is a bool that adds the mark of gaps.
         width = len(column.scales) + column.gaps
-        inputs.append(ColumnInput(column, name, begin, width))
+        tokens = range(0)
+        if isinstance(column, Text):
+            tokens = range(next(first_tokens), columns.width, len(columns.texts))
+        inputs.append(ColumnInput(column, name, begin, width, tokens))
         begin += width
     return inputs
 
@@ -89,7 +102,7 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
     inputs = {}
     for graph_input in list_inputs(columns):
         column = graph_input.column
-        encoded = x[:, graph_input.begin : graph_input.begin + graph_input.width]
+        encoded = x.take(graph_input.places, axis=1)
         if isinstance(column, Number):
             is_gap = encoded[:, -1] != 0 if column.gaps else False
             inputs[graph_input.name] = np.where(is_gap, np.nan, encoded[:, 0].astype(np.float64))
@@ -102,8 +115,13 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
                 (encoded @ np.arange(1, graph_input.width + 1, dtype=np.float32)).astype(np.intp)
             ]
         else:
-            inputs[graph_input.name] = np.ascontiguousarray(encoded)
+            inputs[graph_input.name] = encoded
     return inputs
+
+
+def order_numbers(inputs: Iterable[ColumnInput]) -> Array:
+    """Return the indices that make an example of the columns' numbers, when these follow each other."""
+    return np.argsort([place for one in inputs for place in one.places])
 
 
 def find_free_name(name: str, taken: Collection[str]) -> str:

@@ -21,8 +21,6 @@ SMALL: Final = "small"
 #: The `kind` of a sentence encoder, and the choice of `--model` for free text without one.
 TEXT: Final = "text-column"
 HASHING: Final = "hashing"
-#: The name of a tokenizer's file, on the hub and in exports.
-TOKENIZER_FILE: Final = "tokenizer.json"
 #: The attribute of a Keras layer that names the backbone to which the layer belongs.
 MARK: Final = "edgetrain_backbone"
 
@@ -182,6 +180,15 @@ Edgetrain changed the weights: it removed the pooler, shortened the table of pos
 words to 8 bits and the others to 16.
 
 """
+#: For a model that has only the tokenizer of a sentence encoder.
+TOKENIZER_NOTICE: Final = """This model contains the tokenizer of {file.name} (N. Reimers, I. Gurevych and others).
+It comes from the file tokenizer.json of {file.repository} on the Hugging Face hub,
+revision {file.revision},
+which is licensed under the Apache License, Version 2.0, below.
+
+Edgetrain changed its settings for cutting and padding texts.
+
+"""
 _MINILM_WEIGHTS: Final = HubWeights(
     repository="sentence-transformers/all-MiniLM-L6-v2",
     revision="1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
@@ -196,7 +203,7 @@ MINILM: Final = Backbone(
     weights=_MINILM_WEIGHTS,
     notice=SENTENCE_NOTICE,
     tokenizer=_MINILM_WEIGHTS.beside(
-        TOKENIZER_FILE, "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037", 466_247
+        keys.TOKENIZER_FILE, "be50c3628f2bf5bb5e3a7f17b1f74611b2561a3a27eeab05e5aa30f411572037", 466_247
     ),
     tokens=256,
 )
@@ -214,7 +221,7 @@ MULTILINGUAL: Final = Backbone(
     weights=_MULTILINGUAL_WEIGHTS,
     notice=SENTENCE_NOTICE,
     tokenizer=_MULTILINGUAL_WEIGHTS.beside(
-        TOKENIZER_FILE, "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8", 9_081_518
+        keys.TOKENIZER_FILE, "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8", 9_081_518
     ),
     tokens=128,
 )
@@ -242,6 +249,14 @@ def describe_choices() -> str:
     """Return the choices of `--model` for a help text, as in "from --images: efficientnet, mobilenet or small"."""
     choices = {backbone.kind: list_networks(backbone.kind) for backbone in BACKBONES.values()}
     return "; ".join(f"from --{kind}: {', '.join(names[:-1])} or {names[-1]}" for kind, names in choices.items())
+
+
+def read_tokenizer_notice(sha256: str) -> bytes | None:
+    """Return the notice and the licence of the tokenizer with this checksum, or None if it is no backbone's."""
+    for backbone in BACKBONES.values():
+        if backbone.tokenizer is not None and backbone.tokenizer.sha256 == sha256:
+            return TOKENIZER_NOTICE.format(file=backbone.tokenizer).encode() + bundled_file("LICENSE").read_bytes()
+    return None
 
 
 def find_backbones(model: Any) -> tuple[str, ...]:

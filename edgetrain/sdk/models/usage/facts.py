@@ -3,18 +3,20 @@
 `page.py` writes this file next to a saved model, together with `USAGE.md`. The sample programs on that page
 (`programs.py`) read it, so a renamed key has to change there too. Every default is stated explicitly.
 
-A model for tables gets the key "columns", which says how a row's cells become the numbers of an example. A model for
-*logs*, which are sensor readings over time, gets "windows", which says how consecutive rows become one example. A *gap*
-is a cell without a value.
+A model for tables gets the key "columns", which says how a row's cells become the numbers of an example, and
+"tokens" if it has a tokenizer. A model for *logs*, which are sensor readings over time, gets "windows", which says how
+consecutive rows become one example. A *gap* is a cell without a value.
 """
 
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any, Final
 
+from edgetrain import keys
 from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.logs.spec import BETWEEN_COLUMNS, Windows
 from edgetrain.inputs.logs.steps import UNIT_SECONDS
@@ -39,12 +41,14 @@ class ModelFiles:
         output: the name of the output that all its formats have.
         parts: the answers within that output: one, or one for each head of the model.
         takes_columns: whether its `model.onnx` has an input for each column, in place of one encoded example.
+        cuts_padding: whether its `model.tflite` also takes an example without the padding after its tokens.
     """
 
     names: Collection[str]
     output: str
     parts: Sequence[AnswerPart]
     takes_columns: bool
+    cuts_padding: bool = False
 
 
 def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
@@ -119,6 +123,16 @@ def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
     }
     if any(isinstance(one.column, Number) for one in inputs):
         facts["yes_and_no"] = {word: int(meaning) for word, meaning in EVERY.items()}
+    if columns.tokenizer is not None:
+        facts["tokens"] = {
+            "file": keys.TOKENIZER_FILE,
+            "columns": [text.name for text in columns.texts],
+            "length": columns.tokenizer.length,
+            "first": columns.width - columns.token_inputs,
+            "count": columns.token_inputs,
+            "padding": NO_TOKEN,
+            "litert_needs_padding": not files.cuts_padding,
+        }
     if files.takes_columns:
         facts["onnx_outputs"] = name_outputs(files.parts, [one.name for one in inputs])
     return facts

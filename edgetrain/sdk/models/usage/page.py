@@ -43,7 +43,8 @@ def describe_usage(
     sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(files)]
     if spec.kind == "survival":
         sections.append(wording.HAZARD_RATIO)
-    sections += ["## Code", wording.CODE, _fence(*_list_shared_code(facts)), *_describe_runtimes(files)]
+    needs = wording.CODE.format(packages="NumPy, `tokenizers` 0.23 or later," if "tokens" in facts else "NumPy")
+    sections += ["## Code", needs, _fence(*_list_shared_code(facts)), *_describe_runtimes(facts, files)]
     page = "\n\n".join(section.strip() for section in sections)
     return {
         keys.USAGE_FILE: f"{page}\n".encode(),
@@ -63,13 +64,16 @@ def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterato
     if kinds <= {"number", "category"}:
         yield _fence(_write_first_call(facts))
     types = {"number": "float64 [rows]", "category": "string [rows]"}
-    rows = [
-        (_quote(one["onnx_input"]), types.get(one["kind"], f"float32 [rows, {one['count']}]"), one["kind"])
-        for one in columns
-    ]
+    tokens = facts["tokens"]["length"] if "tokens" in facts else 0
+    rows: list[Sequence[str]] = []
+    for one in columns:
+        width = one["count"] + (tokens if one["kind"] == "text" else 0)
+        rows.append((_quote(one["onnx_input"]), types.get(one["kind"], f"float32 [rows, {width}]"), one["kind"]))
     yield _tabulate(("input", "type", "column"), rows)
     # Each key is a tuple of the kinds of columns that its paragraph applies to.
     yield from (text for kind, text in wording.GRAPH_INPUTS.items() if kinds & {*kind})
+    if tokens:
+        yield wording.GRAPH_TOKENS.format(length=tokens)
     rows = []
     for part in parts:
         for content in part.contents:
@@ -95,9 +99,13 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
             (_name_positions(one["first"], one["count"]), _quote(one["name"]), _describe_numbers(one))
             for one in facts["columns"]
         ]
+        if tokens := facts.get("tokens"):
+            rows.append((_name_positions(tokens["first"], tokens["count"]), _list(tokens["columns"]), "token ids"))
         yield _tabulate(("positions", "column", "numbers"), rows)
         kinds = {column["kind"] for column in facts["columns"]}
         yield from (text for kind, text in wording.FORMULAS.items() if kind in kinds)
+        if tokens:
+            yield from _describe_tokens(tokens)
         yield wording.GAPS
     elif (windows := facts.get("windows")) is not None:
         yield wording.WINDOWS.format(
@@ -123,6 +131,14 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
         yield wording.OTHER_INPUTS.get(find_served_settings(interface).kind, wording.ARRAYS)
         if interface.x_range is not None:
             yield "The numbers are from {:g} to {:g}.".format(*interface.x_range)
+
+
+def _describe_tokens(tokens: Facts) -> Iterator[str]:
+    yield wording.TOKENS.format_map(tokens)
+    if len(tokens["columns"]) > 1:
+        yield wording.SEVERAL_TEXTS.format(first=tokens["first"], texts=len(tokens["columns"]))
+    if not tokens["litert_needs_padding"]:
+        yield wording.WITHOUT_PADDING
 
 
 def _name_positions(first: int, count: int) -> str:
@@ -175,6 +191,8 @@ def _list_shared_code(facts: Facts) -> Iterator[str]:
         kinds = [kind for kind in programs.BY_KIND if any(column["kind"] == kind for column in facts["columns"])]
         yield from (programs.CELLS, *(programs.BY_KIND[kind] for kind in kinds))
         yield programs.TABLE.format(", ".join(f'"{kind}": encode_{kind}' for kind in kinds))
+        yield programs.TOKENS if "tokens" in facts else programs.WITHOUT_TOKENS
+        yield programs.TABLE_ROWS
     elif (windows := facts.get("windows")) is not None:
         yield programs.CLOCK if "clock_columns" in windows else programs.WITHOUT_CLOCK
         yield programs.WINDOWS
@@ -183,12 +201,14 @@ def _list_shared_code(facts: Facts) -> Iterator[str]:
     yield programs.ANSWER
 
 
-def _describe_runtimes(files: ModelFiles) -> Iterator[str]:
+def _describe_runtimes(facts: Facts, files: ModelFiles) -> Iterator[str]:
     """Yield a heading and a program for each model in the folder."""
+    by_column = programs.ONNX_WITH_COLUMNS.replace(programs.SLOT, programs.ONNX_TOKENS if "tokens" in facts else "")
+    litert = programs.LITERT.replace(programs.SLOT, programs.CUT_PADDING if files.cuts_padding else "")
     runtimes = (
-        (keys.ONNX_FILE, "ONNX Runtime", programs.ONNX_WITH_COLUMNS if files.takes_columns else programs.ONNX),
+        (keys.ONNX_FILE, "ONNX Runtime", by_column if files.takes_columns else programs.ONNX),
         (keys.KERAS_FILE, "Keras", programs.KERAS),
-        (keys.MODEL_FILE, "LiteRT", programs.LITERT),
+        (keys.MODEL_FILE, "LiteRT", litert),
     )
     for name, runtime, program in runtimes:
         if name in files.names:

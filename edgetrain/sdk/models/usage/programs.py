@@ -1,7 +1,8 @@
 """The Python code in `USAGE.md`, in pieces from which `page.py` chooses those that a model needs.
 
-The code runs without Edgetrain: it needs only NumPy, a runtime and `usage.json`. So it repeats how inputs are encoded
-and answers are decided, and tests check that it gives the answers of `predict`.
+The code runs without Edgetrain: it needs only NumPy, a runtime, `usage.json`, and `tokenizers` for a model with a
+tokenizer. So it repeats how inputs are encoded and answers are decided, and tests check that it gives the answers of
+`predict`.
 
 `USAGE.md` is the page in a model's folder that shows how to run the model. `facts.py` makes the content of
 `usage.json`, which the code reads as `usage`: `columns` describes each input column of a table, `windows` how a log is
@@ -141,9 +142,13 @@ def classify(character):
         return "u" if re.match(r"{words.UNSPACED.pattern}", character) else "w"
     return "m" if group == "M" else " " if character == " " else "s"
 
-def split_words(text):
+def spell_text(cell):
+    text = read_text(cell)
     if re.fullmatch(r"{words.NUMBER.pattern}", text) and np.isfinite(float(text)):
-        text = read_text(float(text) + 0.0)
+        return read_text(float(text) + 0.0)
+    return text
+
+def split_words(text):
     text = re.sub(r"{words.DROPPED.pattern}", "", plain(text).upper().lower())
     text = unicodedata.normalize("NFC", text.replace("\\u03c2", "\\u03c3").replace("\\u2019", "'"))
     last = None
@@ -161,8 +166,9 @@ def encode_text(cell, column):
     numbers = np.zeros(column["buckets"] + 1)
     if is_gap(cell):
         numbers[-1] = 1
-    elif buckets := {{zlib.crc32(word.encode()) % column["buckets"] for word in split_words(read_text(cell))}}:
-        numbers[list(buckets)] = 1 / np.sqrt(len(buckets))
+    elif column["buckets"]:
+        buckets = {{zlib.crc32(word.encode()) % column["buckets"] for word in split_words(spell_text(cell))}}
+        numbers[list(buckets)] = 1 / np.sqrt(len(buckets) or 1)
     return numbers
 """
 
@@ -175,10 +181,35 @@ def encode_column(rows, column):
     encode_cell = {{{}}}[column["kind"]]
     numbers = np.array([encode_cell(row[column["name"]], column) for row in rows], np.float32)
     return numbers[:, : column["count"]]  # the last one marks a gap, and only some columns have it
+"""
 
+# This or `TOKENS` follows, and then `TABLE_ROWS`.
+WITHOUT_TOKENS: Final = """
 def encode(rows):
     return np.hstack([encode_column(rows, column) for column in usage["columns"]])
+"""
 
+TOKENS: Final = """
+import tokenizers
+
+tokenizer = tokenizers.Tokenizer.from_file(usage["tokens"]["file"])
+if hasattr(tokenizer, "compile"):  # from release 1.0
+    tokenizer = tokenizer.compile()
+
+def encode_tokens(rows, name):
+    ids = np.full((len(rows), usage["tokens"]["length"]), usage["tokens"]["padding"], np.float32)
+    for number, row in enumerate(rows):
+        text = "" if is_gap(row[name]) else spell_text(row[name])
+        found = tokenizer.encode(text.encode(errors="ignore").decode()).ids  # without halves of broken emoji
+        ids[number, : len(found)] = found
+    return ids
+
+def encode(rows):
+    ids = np.stack([encode_tokens(rows, name) for name in usage["tokens"]["columns"]], axis=-1)
+    return np.hstack([*(encode_column(rows, column) for column in usage["columns"]), ids.reshape(len(rows), -1)])
+"""
+
+TABLE_ROWS: Final = """
 rows = usage["example"]  # or csv.DictReader's rows, or frame.to_dict("records")
 """
 
@@ -309,35 +340,44 @@ def answer(output):
     return {part["prefix"] + name: one for part in usage["answers"] for name, one in read_part(output, part).items()}
 """
 
-# The pieces for the runtimes each define `predict`. This one is for an ONNX file that has an input for each column,
-# encodes numbers and categories itself, and returns finished answers.
-ONNX_WITH_COLUMNS: Final = f"""
+#: Marks where a runtime's piece gets further lines for tokens: `ONNX_TOKENS` or `CUT_PADDING`.
+SLOT: Final = "<tokens>"
+
+SESSION: Final = f"""
 import onnxruntime
 
 session = onnxruntime.InferenceSession("{keys.ONNX_FILE}")
 
+def run(inputs, size=32):  # in batches, because a large network needs much memory for each example
+    firsts = range(0, len(next(iter(inputs.values()))), size)
+    batches = [session.run(None, {{name: x[at : at + size] for name, x in inputs.items()}}) for at in firsts]
+    return [np.concatenate(parts) for parts in zip(*batches)]
+"""
+
+# The pieces for the runtimes each define `predict`. This one is for an ONNX file that has an input for each column,
+# encodes numbers and categories itself, and returns finished answers.
+ONNX_WITH_COLUMNS: Final = f"""{SESSION}
 def make_input(rows, column):
     cells = [row[column["name"]] for row in rows]
     if column["kind"] == "number":
         return np.array([read_number(cell, column) for cell in cells], np.float64)
     if column["kind"] == "category":
-        return np.array([read_text(cell) for cell in cells], object)
+        return np.array([read_text(cell) for cell in cells], object){SLOT}
     return encode_column(rows, column)
 
 def predict(rows):
     inputs = {{column["onnx_input"]: make_input(rows, column) for column in usage["columns"]}}
-    return dict(zip(usage["onnx_outputs"], session.run(None, inputs)))
+    return dict(zip(usage["onnx_outputs"], run(inputs)))
 
 print(predict(rows))
 """
+ONNX_TOKENS: Final = """
+    if column["kind"] == "text":
+        return np.hstack([encode_column(rows, column), encode_tokens(rows, column["name"])])"""
 
-ONNX: Final = f"""
-import onnxruntime
-
-session = onnxruntime.InferenceSession("{keys.ONNX_FILE}")
-
+ONNX: Final = f"""{SESSION}
 def predict(rows):
-    return answer(session.run(None, {{"input": encode(rows)}})[0])
+    return answer(run({{"input": encode(rows)}})[0])
 
 print(predict(rows))
 """
@@ -366,7 +406,7 @@ interpreter.allocate_tensors()
 
 def predict(rows):
     outputs = []
-    for example in encode(rows):
+    for example in encode(rows):{SLOT}
         interpreter.set_tensor(source["index"], example.reshape(source["shape"]))
         interpreter.invoke()
         outputs.append(interpreter.get_tensor(target["index"])[0])
@@ -374,3 +414,8 @@ def predict(rows):
 
 print(predict(rows))
 """
+CUT_PADDING: Final = """
+        example = example[: np.flatnonzero(example != usage["tokens"]["padding"])[-1] + 1]
+        source["shape"] = [1, len(example)]
+        interpreter.resize_tensor_input(source["index"], source["shape"])
+        interpreter.allocate_tensors()"""

@@ -55,6 +55,8 @@ Such a column's input is its numbers from [the table below](#the-input), which
 [the code](#code) computes. With Edgetrain, `edgetrain.encode_columns(FOLDER, frame)` returns all inputs.
 """,
 }
+#: Follows them if the columns have a tokenizer.
+GRAPH_TOKENS: Final = "The input for a text ends in its own {length} token ids, with their padding."
 #: What each output of such a graph contains.
 GRAPH_OUTPUTS: Final = {
     CLASSES: "the predicted class, by the rule [below](#the-output)",
@@ -90,15 +92,32 @@ by the season's period. The code reads dates that begin with the year, with any 
 Convert other notations first.
 """,
     "text": """
-**Free text** is brought to lower case, and split into tokens: \
+**Free text** is brought to lower case, and split into pieces: \
 each word, the first four letters of a word with at least four followed
 by `-`, each other symbol, and in scripts without spaces each letter and each pair of letters (`split_words` in \
 the code has the
-details). A token's bucket is the CRC-32 of its UTF-8, modulo the number of buckets. \
+details). A piece's bucket is the CRC-32 of its UTF-8, modulo the number of buckets. \
 If the text has n different buckets, these are
 1 / sqrt(n), and the others 0. All are 0 for a gap.
 """,
 }
+#: For columns with a tokenizer. The placeholders are the keys of `tokens` in `usage.json`.
+TOKENS: Final = """
+**Token ids** are those that Hugging Face's library `tokenizers` gives with `{file}`, for the text without spaces \
+around it.
+That file adds the model's special tokens, and cuts a text so that it has at most {length} ids with them. \
+Buckets cover the whole text.
+A shorter one is padded with {padding}. A gap is the empty text, and a cell that is only a number has at most \
+15 digits, so that `7.0` is `7`.
+"""
+SEVERAL_TEXTS: Final = (
+    "The texts' ids alternate, in the table's order: id i of text t is at the position {first} + {texts} * i + t."
+)
+WITHOUT_PADDING: Final = f"""
+`{keys.MODEL_FILE}` also takes an example without the padding at its end, as the code shows, \
+and answers a short text much sooner.
+The other formats need the padding, and take as long for each text as for the longest possible one.
+"""
 #: Follows the formulas, for every table.
 GAPS: Final = """
 **A gap** is a cell that is empty, NaN or one of `gap_numbers`, \
@@ -183,5 +202,5 @@ one. In a tie the smaller threshold wins, and then the first class.
 
 #: Begins the section with the code.
 CODE: Final = """
-Run this in the model's folder, followed by the code for one runtime. It needs Python 3.14, NumPy and that runtime.
+Run this in the model's folder, followed by the code for one runtime. It needs Python 3.14, {packages} and that runtime.
 """

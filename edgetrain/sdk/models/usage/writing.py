@@ -1,4 +1,4 @@
-"""Add `USAGE.md` and `usage.json` to a staged model, and `coefficients.csv` to a regression.
+"""Add `USAGE.md` and `usage.json` to a staged model, `coefficients.csv` to a regression, and `tokenizer.json`.
 
 The two files tell people and programs how to run a saved model without Edgetrain. This module collects the facts, and
 `page.py` writes the text. `saving.py` calls `write_usage` after it has added the wanted format. A *staged* model is in
@@ -13,6 +13,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.whole_files import write_files
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
+from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.models.inference.answer_parts import list_answer_parts
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.coefficients import format_csv, tabulate_folder
@@ -22,6 +23,7 @@ from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.models.usage.facts import ModelFiles
 from edgetrain.sdk.models.usage.page import describe_usage
 from edgetrain.storage.base import parse_record
+from edgetrain.tasks.pretrained.table import read_tokenizer_notice
 
 #: An ONNX file names its producer within this many bytes from its beginning.
 HEADER_BYTES: Final = 64
@@ -47,7 +49,9 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     paths = {name: folder / name for name in list_staying_files(folder, model.folder)}
     paths |= {path.name: path for path in model.folder.iterdir()}
     takes_columns = keys.ONNX_FILE in paths and _takes_columns(paths[keys.ONNX_FILE])
-    files = ModelFiles(paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns)
+    files = ModelFiles(
+        paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns, frozen.cuts_padding
+    )
     # Only a personal model has this file, which says whose model it is.
     body = model.read(keys.CLIENT_FILE)
     owner = None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).introduce()
@@ -55,6 +59,17 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     write_files(model.folder, describe_usage(model.spec, files, owner, table))
     if table is not None:
         write_files(model.folder, {keys.COEFFICIENTS_FILE: format_csv(table)})
+
+
+def write_tokenizer(model: StagedModel) -> None:
+    """Write the tokenizer of a model's columns, if they have one. A pretrained one comes with its licence."""
+    tokenizer = Tokenizer.of_json(model.spec.input_spec.columns or {})
+    if tokenizer is None:
+        return
+    write_files(model.folder, {keys.TOKENIZER_FILE: tokenizer.describe_for_library().encode()})
+    # The notice of a sentence encoder covers its tokenizer.
+    if model.read(keys.LICENSE_FILE) is None and (notice := read_tokenizer_notice(tokenizer.sha256)):
+        write_files(model.folder, {keys.LICENSE_FILE: notice})
 
 
 def _takes_columns(onnx_file: Path) -> bool:

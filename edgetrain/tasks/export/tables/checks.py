@@ -15,12 +15,13 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.federated.learners.trees.features import list_features
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
-from edgetrain.inputs.tables.layout import ColumnInput, list_inputs, split_by_column
+from edgetrain.inputs.tables.layout import ColumnInput, list_inputs, order_numbers, split_by_column
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answer_parts import CLASSES, list_answer_parts, name_outputs
@@ -32,6 +33,9 @@ from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
 #: The number of made-up rows. Their seed is fixed, so that the same export always passes or fails.
 ROWS: Final = 200
 SEED: Final = 29
+#: Rows with tokens are fewer, because a sentence encoder takes long for each. Every tokenizer has these ids.
+ROWS_WITH_TOKENS: Final = 16
+TOKEN_IDS: Final = 100
 #: The share of the made-up cells that are gaps, and that of a text's buckets that are set.
 GAP_SHARE: Final = 0.1
 WORD_SHARE: Final = 0.02
@@ -114,10 +118,10 @@ def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
         # The inputs for dates and texts are encoded already. Numbers and categories go through a table of one column,
         # in which `alone` reads each row without regard to the others, as a prediction does.
         if not column_input.is_encoded:
-            table = Table("made-up rows", "", (column_input.name,), [cells], np.arange(ROWS), missing=missing)
+            table = Table("made-up rows", "", (column_input.name,), [cells], np.arange(len(cells)), missing=missing)
             cells = Columns(column_input.column).encode(table, [0], alone=True)
         parts.append(cells)
-    return np.hstack(parts)
+    return np.hstack(parts)[:, order_numbers(list_inputs(columns))]
 
 
 def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -> Array:
@@ -126,7 +130,8 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
     For trees, many numbers are at a threshold or just above it.
     """
     rng = np.random.default_rng(SEED)
-    x = rng.normal(columns.means, np.sqrt(columns.variances), (ROWS, columns.width))
+    rows = ROWS_WITH_TOKENS if columns.tokenizer and forest is None else ROWS
+    x = rng.normal(columns.means, np.sqrt(columns.variances), (rows, columns.width))
     x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
     if forest is not None:
         for index, feature in enumerate(list_features(spec)):
@@ -139,6 +144,9 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
                 x[::2, feature.input] = rng.choice(candidates, len(x[::2]))
     for column_input in list_inputs(columns):
         _shape_column(rng, column_input, x[:, column_input.begin : column_input.begin + column_input.width], columns)
+        if length := len(column_input.tokens):
+            is_token = np.arange(length) <= rng.integers(length, size=(rows, 1))
+            x[:, column_input.tokens] = np.where(is_token, rng.integers(TOKEN_IDS, size=is_token.shape), NO_TOKEN)
     return x
 
 
@@ -147,12 +155,12 @@ def _shape_column(rng: np.random.Generator, wanted: ColumnInput, numbers: Array,
     column = wanted.column
     if isinstance(column, Category):
         # Each row is one-hot. The draw -1 sets no input, which stands for an unknown category.
-        numbers[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
+        numbers[:] = rng.integers(-1, wanted.width, len(numbers))[:, None] == np.arange(wanted.width)
         return
     if isinstance(column, Text):
         # A text's words are hashed into buckets. A few of these are set, and scaled to a vector of about length 1.
         numbers[:] = (rng.random(numbers.shape) < WORD_SHARE) / np.sqrt(WORD_SHARE * wanted.width)
-    is_gap = rng.random(ROWS) < GAP_SHARE
+    is_gap = rng.random(len(numbers)) < GAP_SHARE
     if isinstance(column, Number) and column.mean is None:  # it takes no gaps
         is_gap[:] = False
     numbers[is_gap] = columns.means[wanted.begin : wanted.begin + wanted.width]

@@ -20,7 +20,7 @@ import numpy as np
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.inputs.tables.cells import gap_numbers
 from edgetrain.inputs.tables.columns import Category, Number
-from edgetrain.inputs.tables.layout import ColumnInput
+from edgetrain.inputs.tables.layout import ColumnInput, order_numbers
 from edgetrain.inputs.tables.spellings import UNKNOWN
 from edgetrain.tasks.export.tables.categories import read_codes
 from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
@@ -87,11 +87,18 @@ def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor
                 parts.append(graph.reshape(graph.cast(read.is_gap, FLOAT), -1, 1))
         else:
             parts.append(read.values)
-    return graph.apply("Concat", *parts, axis=1)
+    x = graph.apply("Concat", *parts, axis=1)
+    if not any(read.input.tokens for read in columns):
+        return x
+    return graph.apply("Gather", x, graph.store(order_numbers(read.input for read in columns), np.int64), axis=1)
 
 
 def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], feature: Feature) -> Tensor:
     """Return float32 [rows], as `encode_features` does for one feature."""
+    for read in columns:
+        if feature.input in read.input.tokens:
+            place = read.input.width + read.input.tokens.index(feature.input)
+            return graph.apply("Gather", read.values, graph.store(place, np.int64), axis=1)
     # Columns are in the order of their inputs, so this finds the one that contains the feature's input.
     read = next(read for read in columns if feature.input < read.input.begin + read.input.width)
     if isinstance(read.input.column, Category):
