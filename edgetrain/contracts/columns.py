@@ -45,7 +45,7 @@ def column_entries(document: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def count_text_inputs(document: Mapping[str, Any] | None) -> int:
-    """Return how many model inputs all columns of free text have: their `buckets` for hashed words, and their tokens."""
+    """Return how many model inputs all columns of free text have: their `buckets` and their tokens."""
     return sum(entry["buckets"] for entry in _list_texts(document)) + count_token_inputs(document)
 
 

@@ -2,8 +2,8 @@
 
 Each of `Number`, `Category`, `Date` and `Text` turns the cells of one column into one or more inputs. With `gaps=True`,
 a further input follows them, which is 1 where the cell has no value. `Columns` puts all inputs into one vector, in the
-order of the columns, and then the tokens of its texts if it has a tokenizer. The numbers are not standardised here: the model does that with `Columns.means` and
-`Columns.variances`.
+order of the columns, and then the tokens of its texts if it has a tokenizer. The numbers are not standardised here:
+the model does that with `Columns.means` and `Columns.variances`.
 
 Users write these classes in a task's file, as `edgetrain.tables`. Imports and predictions both call `Columns.encode`,
 so a row gives the same inputs in training and in use. A *gap* is a cell without a value, and a `place` is a column's

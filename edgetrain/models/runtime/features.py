@@ -181,7 +181,7 @@ class Features:
         return has_open_length(runner.get_input_details()[signatures.X])
 
     def _order_by_length(self, x: Array, rows: Rows) -> Rows:
-        """Return the positions among `rows` in the order in which to compute them, so that batches have little padding."""
+        """Return the positions among `rows` in an order in which their batches have little padding."""
         return measure_lengths(x[rows]).argsort(stable=True) if self._cuts_padding else np.arange(len(rows))
 
     @cached_property

@@ -24,7 +24,7 @@ MAX_TIMEOUT_SECONDS: Final = 86_400
 
 @dataclass(frozen=True)
 class HubWeights:
-    """A file, usually of weights, in one revision of a repository on the hub, with its checksum and its size in bytes."""
+    """A `file` in one revision of a repository on the hub, with its checksum and its size in bytes."""
 
     repository: str
     revision: str

@@ -22,9 +22,7 @@ from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.pretrained.kernel_grids import MAX_LEVEL
 from edgetrain.tasks.pretrained.table import Backbone
 
-#: The attention heads, and a token's channels.
 HEADS: Final = 12
-WIDTH: Final = 384
 EPSILON: Final = 1e-12
 #: Added to the attention's logit for padding, whose share is then exactly 0.
 IGNORED: Final = -1e4
@@ -116,13 +114,13 @@ def _add_block(x: Any, padding: Any, weights: Weights, name: str) -> Any:
         return result
 
     # Queries and values become [texts, heads, tokens, depth], and keys [texts, heads, depth, tokens].
-    count = x.shape[1]
+    _, count, width = x.shape
     query, key, value = (
-        ops.transpose(ops.reshape(project(x, f"attention.self.{part}"), (-1, count, HEADS, WIDTH // HEADS)), axes)
+        ops.transpose(ops.reshape(project(x, f"attention.self.{part}"), (-1, count, HEADS, width // HEADS)), axes)
         for part, axes in (("query", (0, 2, 1, 3)), ("key", (0, 2, 3, 1)), ("value", (0, 2, 1, 3)))
     )
-    mixed = ops.softmax((query @ key) * sqrt(HEADS / WIDTH) + padding) @ value
-    x += project(ops.reshape(ops.transpose(mixed, (0, 2, 1, 3)), (-1, count, WIDTH)), "attention.output.dense")
+    mixed = ops.softmax((query @ key) * sqrt(HEADS / width) + padding) @ value
+    x += project(ops.reshape(ops.transpose(mixed, (0, 2, 1, 3)), (-1, count, width)), "attention.output.dense")
     x = _normalise(x, _select(weights, "attention.output.LayerNorm."), f"{name}_norm1")
     inner = project(x, "intermediate.dense", "gelu")
     return _normalise(x + project(inner, "output.dense"), _select(weights, "output.LayerNorm."), f"{name}_norm2")
