@@ -1,4 +1,4 @@
-"""Run the code of saved folders' `USAGE.md` in a process that can import only NumPy and one runtime."""
+"""Run the code of saved folders' `USAGE.md` in a process that can import only NumPy, `tokenizers` and one runtime."""
 
 import json
 import re
@@ -15,8 +15,8 @@ import edgetrain
 
 #: A heading of the page -> the packages that its process may import. Keras imports many others if they are installed.
 ALLOWED = {
-    "ONNX Runtime": ["numpy", "onnxruntime"],
-    "LiteRT": ["numpy", "ai_edge_litert"],
+    "ONNX Runtime": ["numpy", "onnxruntime", "tokenizers"],
+    "LiteRT": ["numpy", "ai_edge_litert", "tokenizers"],
     "Keras": None,
 }
 FORBIDDEN = ["edgetrain", "onnx", "onnxruntime", "tf2onnx", "ai_edge_litert"]

@@ -102,7 +102,8 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
         if tokens := facts.get("tokens"):
             rows.append((_name_positions(tokens["first"], tokens["count"]), _list(tokens["columns"]), "token ids"))
         yield _tabulate(("positions", "column", "numbers"), rows)
-        kinds = {column["kind"] for column in facts["columns"]}
+        # The formula for a text is that of its buckets.
+        kinds = {column["kind"] for column in facts["columns"] if column.get("buckets") != 0}
         yield from (text for kind, text in wording.FORMULAS.items() if kind in kinds)
         if tokens:
             yield from _describe_tokens(tokens)
@@ -161,7 +162,7 @@ def _describe_numbers(column: Facts) -> str:
         zone = "" if column["zone"] in (None, "local") else f" in the zone {column['zone']}"
         numbers = f"a date{zone}: {', '.join(parts)}"
     else:
-        numbers = f"a text's {column['buckets']} buckets"
+        numbers = f"a text's {column['buckets']} buckets" if column["buckets"] else "no buckets"
     return f"{numbers}; then 1 for a gap, else 0" if column["gaps"] else numbers
 
 

@@ -106,8 +106,9 @@ TOKENS: Final = """
 **Token ids** are those that Hugging Face's library `tokenizers` gives with `{file}`, for the text without spaces \
 around it.
 That file adds the model's special tokens, and cuts a text so that it has at most {length} ids with them. \
-Buckets cover the whole text.
-A shorter one is padded with {padding}. A gap is the empty text, and a cell that is only a number has at most \
+A shorter text is padded with {padding}.
+Buckets, if there are any, cover the whole text. A gap is the empty text. \
+A cell that is only a number is first written with at most
 15 digits, so that `7.0` is `7`.
 """
 SEVERAL_TEXTS: Final = (

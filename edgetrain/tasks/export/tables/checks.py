@@ -130,7 +130,7 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
     For trees, many numbers are at a threshold or just above it.
     """
     rng = np.random.default_rng(SEED)
-    rows = ROWS_WITH_TOKENS if columns.tokenizer and forest is None else ROWS
+    rows = ROWS_WITH_TOKENS if columns.tokenizer else ROWS
     x = rng.normal(columns.means, np.sqrt(columns.variances), (rows, columns.width))
     x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
     if forest is not None:

@@ -95,10 +95,6 @@ def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor
 
 def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], feature: Feature) -> Tensor:
     """Return float32 [rows], as `encode_features` does for one feature."""
-    for read in columns:
-        if feature.input in read.input.tokens:
-            place = read.input.width + read.input.tokens.index(feature.input)
-            return graph.apply("Gather", read.values, graph.store(place, np.int64), axis=1)
     # Columns are in the order of their inputs, so this finds the one that contains the feature's input.
     read = next(read for read in columns if feature.input < read.input.begin + read.input.width)
     if isinstance(read.input.column, Category):
