@@ -23,4 +23,5 @@ class OnnxCheck(Contract):
     export_sha256: Sha256
     differs: bool | None = Field(description="Null if this export was not measured.")
     has_image_input: bool = False
+    has_text_input: bool | None = optional()
     scores: OnnxScores | None = optional("Not stored with a version of a private run.")

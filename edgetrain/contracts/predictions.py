@@ -45,6 +45,16 @@ class ImageInput(ImageFit):
     std: tuple[Annotated[float, Field(gt=0)], ...] = Field(default=(1.0,), min_length=1)
 
 
+class TextInput(Contract):
+    """What a graph needs of a trainer's `text_input`: the id with which its texts are padded.
+
+    If the trainer reads its own data, its `task.json` has no columns, and their stored form is here.
+    """
+
+    pad_id: int = Field(ge=0)
+    columns: dict[str, Any] | None = optional()
+
+
 class InputColumn(Contract):
     """A column that every row has to have."""
 
@@ -100,7 +110,7 @@ class OnnxSpec(Contract):
     The answer is the graph's `output`: logits, unless they `are_probabilities` or predicted numbers.
     With `classes_first` the classes are before the steps. `largest_tensor` is an estimate, in bytes.
     `files` are the model and its self-test, once they are attached.
-    With an `image`, the interface takes pixels, which are scaled for the graph.
+    With an `image`, the interface takes pixels, which are scaled for the graph. With `text`, it takes rows.
     A detector has its score threshold in `min_score`.
     """
 
@@ -112,6 +122,7 @@ class OnnxSpec(Contract):
     largest_tensor: int = Field(ge=0)
     files: tuple[FileEntry, ...] = ()
     image: ImageInput | None = optional()
+    text: TextInput | None = optional()
     min_score: float | None = optional(ge=0, le=1)
 
 

@@ -48,6 +48,8 @@ def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
         remedy = (
             "`image_input` prepares an image as the trainer does, and that `labels` are in the order of its classes"
         )
+    if check.has_text_input:
+        remedy = "the graph gets a text's tokens and their mask as the trainer does, with the length in `text_input`"
     return (f"{DIFFERS}{figures}. Check that {remedy}.",)
 
 

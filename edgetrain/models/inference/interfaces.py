@@ -103,6 +103,21 @@ def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
     return onnx.interface.model_copy(update={"thresholds": spec.thresholds})
 
 
+def add_served_columns(spec: TaskSpec, onnx: OnnxSpec) -> TaskSpec:
+    """Return a trainer's `task.json` with the column of text that only its `onnx.json` has, if there is one."""
+    return spec if onnx.text is None or onnx.text.columns is None else spec.with_input(columns=onnx.text.columns)
+
+
+def read_served_spec(
+    spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]
+) -> TaskSpec | DetectorSpec:
+    """Return a version's description, with the columns of its `onnx.json`. `get` returns the bytes stored at a key."""
+    if not isinstance(spec, TaskSpec) or not spec.reads_own_data:
+        return spec
+    found = read_attached_onnx(spec.task, version, get)
+    return spec if found is None else add_served_columns(spec, found[0])
+
+
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
     """Return the columns of the tables that a task leaves out on purpose."""
     table = None if isinstance(spec, DetectorSpec) else spec.input_spec.columns

@@ -18,8 +18,10 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.usage_reports import disable_usage_reports
-from edgetrain.contracts.predictions import ImageInput
+from edgetrain.contracts.columns import NO_TOKEN
+from edgetrain.contracts.predictions import ImageInput, TextInput
 from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.models.runtime.trainers.tokens import ATTENTION_MASK, INPUT_IDS, TOKEN_TYPE_IDS, Tokens
 
 #: ONNX Runtime's name of each supported input type -> NumPy's type.
 INPUT_TYPES: Final = {
@@ -64,6 +66,7 @@ class OnnxModel:
         *,
         shape: tuple[int, ...] | None = None,
         image: ImageInput | None = None,
+        text: TextInput | None = None,
     ) -> None:
         """Load the model, and work out how an example becomes the graph's input.
 
@@ -73,6 +76,7 @@ class OnnxModel:
             shape: The shape of the task's examples, if it is known. It fixes the axes that the graph leaves open.
             image: The trainer's `image_input`, if it has one. Examples are then pixels from 0 to 255 as [height, width,
                 colours], which are scaled and arranged for the graph.
+            text: Its `text_input`, if it has one. Examples are then token ids of this `shape`, padded with -1.
 
         Raises:
             ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
@@ -86,17 +90,16 @@ class OnnxModel:
         except Exception as error:  # ONNX Runtime's errors have no common class
             raise ProgramInvalid(f"ONNX Runtime cannot load {keys.ONNX_FILE}: {_format_on_one_line(error)}") from error
         inputs = self._session.get_inputs()
-        if len(inputs) != 1 or inputs[0].type not in INPUT_TYPES:
-            found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
-            raise ProgramInvalid(
-                f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; "
-                "export a module that computes the others from it"
-            )
-        self._name = inputs[0].name
-        self._type = INPUT_TYPES[inputs[0].type]
+        self._types = _check_inputs(inputs, takes_text=text is not None)
+        self._name = INPUT_IDS if INPUT_IDS in self._types else inputs[0].name
+        self._type = self._types[self._name]
         self._image = image
+        self._text = text
         self._has_colours_first = False
-        if image is None:
+        if text is not None and shape is not None:
+            self.shape = shape
+            self._length = _find_text_length([one.shape for one in inputs], shape[0])
+        elif image is None:
             self.shape = _find_example_shape(inputs[0].shape, shape)
             self._batch_shape = (1, *self.shape)
         else:
@@ -123,9 +126,12 @@ class OnnxModel:
 
     def compute_outputs(self, example: Array, names: Sequence[str]) -> list[Any]:
         """Return these outputs for one example, as the graph gives them. Raises as `run` does."""
-        batch = self._encode(example).reshape(self._batch_shape)
+        if self._text is None:
+            inputs = {self._name: self._encode(example).reshape(self._batch_shape)}
+        else:
+            inputs = self._encode_tokens(example, self._text.pad_id)
         try:
-            return [*self._session.run([*names], {self._name: batch})]
+            return [*self._session.run([*names], inputs)]
         except Exception as error:
             # ONNX Runtime reports an index outside a table, such as an embedding, only in these words.
             if "out of data bounds" in str(error):
@@ -145,15 +151,65 @@ class OnnxModel:
         if self._type.kind != "f":
             # The input is a boolean ("b") or an integer. A value must fit that type, and be exact in float32.
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
-            low = max(levels[0], 1 - MAX_EXACT_INTEGER)
-            high = min(levels[1], MAX_EXACT_INTEGER - 1)
-            if (is_wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
-                position = int(is_wrong.argmax())
-                raise DataInvalid(
-                    f"number {position} is {example.flat[position]:g}: expected a whole number from {low:,} to {high:,}"
-                )
+            _check_whole(example, max(levels[0], 1 - MAX_EXACT_INTEGER), min(levels[1], MAX_EXACT_INTEGER - 1))
         with np.errstate(over="ignore"):  # a value too large for float16 becomes infinite
             return example.astype(self._type, copy=False)
+
+    def _encode_tokens(self, example: Array, pad_id: int) -> dict[str, Array]:
+        """Return the graph's inputs for the token ids of a text. A graph with an open length gets no padding."""
+        # A caller may send ids in place of a text, and ONNX would count negative ones from the embedding's end.
+        _check_whole(example, NO_TOKEN, MAX_EXACT_INTEGER - 1)
+        tokens = Tokens.of_examples(example.reshape(1, -1), pad_id, self._length)
+        arrays = {
+            ATTENTION_MASK: tokens.attention_mask,
+            TOKEN_TYPE_IDS: np.zeros_like(tokens.input_ids),
+            self._name: tokens.input_ids,
+        }
+        return {name: arrays[name].astype(dtype) for name, dtype in self._types.items()}
+
+
+def _check_whole(example: Array, low: int, high: int) -> None:
+    """Raise `DataInvalid` unless an example has only whole numbers within these bounds."""
+    if (is_wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
+        position = int(is_wrong.argmax())
+        raise DataInvalid(
+            f"number {position} is {example.flat[position]:g}: expected a whole number from {low:,} to {high:,}"
+        )
+
+
+def _check_inputs(inputs: Sequence[Any], *, takes_text: bool) -> dict[str, np.dtype[Any]]:
+    """Return the type of each of a graph's inputs by its name, or raise `ProgramInvalid` if they cannot be filled."""
+    types = {one.name: INPUT_TYPES[one.type] for one in inputs if one.type in INPUT_TYPES}
+    if takes_text:
+        expected = f"{INPUT_IDS} as int64 or int32, and at most {ATTENTION_MASK} and {TOKEN_TYPE_IDS} beside them"
+        # A single input has the ids, whatever its name.
+        ids = inputs[0].name if len(inputs) == 1 else INPUT_IDS
+        fits = ids in types and types[ids] in (np.int64, np.int32) and {*types} <= {ids, ATTENTION_MASK, TOKEN_TYPE_IDS}
+    else:
+        expected = "one array of numbers; export a module that computes the others from it"
+        if INPUT_IDS in types:
+            expected += ", or declare `text_input`"
+        fits = len(types) == 1
+    if not fits or len(types) != len(inputs):
+        found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
+        raise ProgramInvalid(f"{keys.ONNX_FILE} takes {found}: expected {expected}")
+    return types
+
+
+def _find_text_length(shapes: Sequence[list[int | str | None]], most: int) -> int | None:
+    """Return the number of tokens that inputs of these shapes take, or None if they leave it open.
+
+    Raises:
+        ProgramInvalid: they do not take one text with its `most` tokens.
+    """
+    fixed = {sides[-1] for sides in shapes if sides and isinstance(sides[-1], int)}
+    are_batches = all(len(sides) == 2 and (sides[0] == 1 or not isinstance(sides[0], int)) for sides in shapes)
+    if not are_batches or len(fixed) > 1 or min(fixed, default=most) < most:
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} takes {' and '.join(map(str, shapes))}: expected [1, {most}] for the length in "
+            "text_input, or open axes; export it with one text of that length"
+        )
+    return min(fixed, default=None)
 
 
 def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:

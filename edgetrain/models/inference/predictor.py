@@ -38,7 +38,7 @@ from edgetrain.inputs.refusals import name_request_option
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs, join_answers
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
-from edgetrain.models.inference.interfaces import describe_interface, describe_onnx_interface
+from edgetrain.models.inference.interfaces import add_served_columns, describe_interface, describe_onnx_interface
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.inference.recordings import RecordingEncoder
@@ -113,6 +113,7 @@ class Predictor:
             raise ProgramInvalid(f"a delegate runs {keys.MODEL_FILE}, which a trainer's version lacks: leave it out")
         else:
             self._onnx = _read_spec(folder / keys.ONNX_SPEC_FILE, OnnxSpec)
+            spec = add_served_columns(spec, self._onnx)
             self.interface = describe_onnx_interface(spec, self._onnx)
             self.output = self._onnx.output
             self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
@@ -287,7 +288,7 @@ def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> Onn
     shape = described.interface.shape
     labels = described.interface.labels
     if described.min_score is None:
-        return OnnxModel(model, threads, shape=shape, image=described.image)
+        return OnnxModel(model, threads, shape=shape, image=described.image, text=described.text)
     return OnnxDetector(
         model, threads, shape=shape, image=described.image, labels=labels, min_score=described.min_score
     )

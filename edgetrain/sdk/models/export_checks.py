@@ -16,12 +16,14 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ProgramInvalid, TaskInvalid
+from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.models.detection.output_formats import select_detections
 from edgetrain.models.inference.answers import complete_probabilities, logits_to_probabilities
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.predictor import load_onnx
 from edgetrain.models.runtime.trainers.answers import pieces_of
 from edgetrain.models.runtime.trainers.boxes import read_predictions
+from edgetrain.models.runtime.trainers.tokens import SENTENCES, as_inputs
 
 #: The number of made-up examples in a comparison.
 EXAMPLES: Final = 4
@@ -37,7 +39,7 @@ SURE_SCORE: Final = 0.5
 BOX_TOLERANCE: Final = 0.05
 
 
-def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
+def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Any], Any]) -> str | None:
     """Compare the graph in `files` with the trainer's `predict` on a few made-up examples.
 
     Returns a sentence about their largest difference, or None if they agree.
@@ -53,7 +55,8 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     raw = (np.moveaxis(raw, 1, -1) if described.classes_first else raw).reshape(EXAMPLES * int(np.prod(spec.steps)), -1)
     # `pieces_of` turns what `predict` returns into logits or numbers of that shape. It needs labels, so it gets zeros.
     labels = np.zeros((EXAMPLES, *spec.y[0].shape), np.int64 if spec.kind == "classification" else np.float32)
-    predicted = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
+    pieces = pieces_of(spec, predict(as_inputs(spec, x)), labels, for_loss=False)
+    predicted = np.concatenate([answers for answers, _ in pieces])
     exported = raw
     if spec.kind != "regression":
         exported = (complete_probabilities if described.are_probabilities else logits_to_probabilities)(spec.kind, raw)
@@ -69,10 +72,11 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     if differences.max() <= SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
+    preparing = "scales its input" if described.text is None else "uses the attention mask"
     return (
         f"{keys.ONNX_FILE} does not answer as predict does: for a made-up example it gives "
         f"{exported[row, label]:.4g} for {spec.labels[label]}, and predict {predicted[row, label]:.4g}. "
-        "Check that export loads its argument `weights`, and that the graph scales its input as predict does"
+        f"Check that export loads its argument `weights`, and that the graph {preparing} as predict does"
     )
 
 
@@ -105,7 +109,12 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
 
 
 def _make_up_examples(files: Mapping[str, bytes], spec: TaskSpec) -> Array:
-    """Return [`EXAMPLES`, *shape]: the self-test's numbers, rotated by one more place for each, and repeated to fit."""
+    """Return [`EXAMPLES`, *shape]: the self-test's numbers, rotated by one more place for each, and repeated to fit.
+
+    A model for text gets the tokens of sentences.
+    """
+    if (tokenizer := Tokenizer.of_json(spec.input_spec.columns or {})) is not None:
+        return np.resize(tokenizer.encode(SENTENCES), (EXAMPLES, tokenizer.length))
     numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
     return np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])
 

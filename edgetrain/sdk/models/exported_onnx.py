@@ -21,14 +21,17 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.contracts.predictions import ImageFit, ImageInput, OnnxSpec
-from edgetrain.errors import ProgramInvalid
+from edgetrain.contracts.predictions import ImageFit, ImageInput, OnnxSpec, TextInput
+from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.made_up_inputs import encode_self_test, find_finite_answer
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.runtime.frozen_model import LOGITS
+from edgetrain.models.runtime.trainers.tokens import SENTENCES, read_pad_id
 
 PROBABILITIES = "probabilities"
 VALUES = "values"
@@ -43,12 +46,17 @@ SQUASHING: Final = frozenset({"Softmax", "Sigmoid"})
 
 
 def make_served_files(
-    file: Path, spec: TaskSpec, image: ImageInput | None = None, min_score: float | None = None
+    file: Path,
+    spec: TaskSpec,
+    image: ImageInput | None = None,
+    min_score: float | None = None,
+    text_input: Columns | None = None,
 ) -> dict[str, bytes]:
     """Return `model.onnx` with its external data inside, its description and its self-test.
 
     `image` is the trainer's `image_input`, which says how pixels are resized and scaled for the graph. `min_score` is a
-    detector's threshold. The result has each file's bytes by its name.
+    detector's threshold. `text_input` counts only if the trainer reads its own data, because otherwise the version has
+    the columns with which it was trained. The result has each file's bytes by its name.
 
     Raises:
         ProgramInvalid: it cannot be loaded, does not fit the task, or has no finite answer. The message has the remedy.
@@ -61,15 +69,25 @@ def make_served_files(
     # A model for images takes pixels from 0 to 255. Its range declares that, and so also bounds the self-test's input.
     if image is not None or spec.kind == "detection":
         spec = spec.with_input(range=PIXELS)
+    own_columns = text_input.to_json() if text_input is not None and spec.reads_own_data else None
+    if own_columns is not None:
+        spec = spec.with_input(columns=own_columns)
+    tokenizer = Tokenizer.of_json(spec.input_spec.columns or {})
+    text = None if tokenizer is None else TextInput(pad_id=read_pad_id(tokenizer), columns=own_columns)
     model: OnnxModel
     if spec.kind == "detection":
         min_score = MIN_SCORE if min_score is None else min_score
         model = OnnxDetector(body, shape=spec.x.shape, image=image, labels=spec.labels, min_score=min_score)
         output = model.tested_output
     else:
-        model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape, image=image)
+        shape = None if spec.reads_own_data else spec.x.shape
+        model = OnnxModel(body, shape=shape if tokenizer is None else (tokenizer.length,), image=image, text=text)
         output = _choose_output(model, spec)
-    if (self_test := find_finite_answer(model, output, spec.input_spec.range)) is None:
+    if tokenizer is None:
+        self_test = find_finite_answer(model, output, spec.input_spec.range)
+    else:
+        self_test = _answer_sentences(model, output, tokenizer)
+    if self_test is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
     # `self_test` is a pair: some numbers, which `np.resize` repeats to fill an example, and the flattened answer. That
     # input is answered a second time, because a graph in training mode may then give another answer.
@@ -93,6 +111,7 @@ def make_served_files(
     described = OnnxSpec(
         interface=describe_interface(spec.with_thresholds(None)).model_copy(update={"fit": fit}),
         image=image,
+        text=text,
         min_score=min_score,
         output=output,
         classes_first=classes_first,
@@ -121,6 +140,27 @@ def hash_export(files: Mapping[str, bytes]) -> str:
     for tensor in sorted(graph.initializer, key=lambda one: one.name):
         digest.update(onnx.numpy_helper.to_array(tensor).tobytes())
     return digest.hexdigest()
+
+
+def _answer_sentences(model: OnnxModel, output: str, tokenizer: Tokenizer) -> tuple[Array, Array] | None:
+    """Return a made-up text's tokens and the graph's answer, or None if an answer is not finite.
+
+    Texts of several lengths are tried, because a traced graph may work only with the length of its example.
+    """
+    x = tokenizer.encode(SENTENCES)
+    try:
+        answers = [model.run(example, output) for example in x]
+    except DataInvalid as error:
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} has no embedding for a token or its position: "
+            "expected the model's own tokenizer in text_input, and a length that the model takes"
+        ) from error
+    if answers[0].ndim > 1 or any(answer.shape != answers[0].shape for answer in answers):
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} answers a text with {[*answers[0].shape]} numbers: "
+            "with text_input, expected one answer for the whole text, and none for each token"
+        )
+    return (x[0], answers[0].ravel()) if np.isfinite(answers).all() else None
 
 
 def _choose_output(model: OnnxModel, spec: TaskSpec) -> str:

@@ -264,9 +264,8 @@ class Exporter:
 
         try:
             task = self.task()
-            return make_served_files(
-                file, self.spec, task.image_input if isinstance(task, TrainerTask) else None, self.min_score
-            )
+            image, text = (task.image_input, task.text_input) if isinstance(task, TrainerTask) else (None, None)
+            return make_served_files(file, self.spec, image, self.min_score, text)
         except ProgramInvalid as error:
             raise TaskInvalid(f"the export of {self.trainer.file}: {error}") from error
 
@@ -333,7 +332,7 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
     changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
     # `model_change` returns where the code may define another model than in training. Comments, an added `export` and
     # other new names do not count.
-    if (place := model_change(trained, current) or next(changed, None)) is not None:
+    if (place := model_change(trained, current, reads=trainer.reads) or next(changed, None)) is not None:
         raise NoExport(
             f"the model's code has changed since this version was trained ({place}): undo that, or take the code from "
             f"the version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"

@@ -123,9 +123,13 @@ def measure_onnx(
         note(f"The served {keys.ONNX_FILE} is as good as the trainer on {counted(scores.examples, 'example')}.")
     from edgetrain.sdk.models.exported_onnx import hash_export  # imports onnx, which only a graph needs
 
-    image = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]).image
+    onnx = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
     return OnnxCheck(
-        export_sha256=hash_export(files), differs=bool(differing), has_image_input=image is not None, scores=scores
+        export_sha256=hash_export(files),
+        differs=bool(differing),
+        has_image_input=onnx.image is not None,
+        has_text_input=None if onnx.text is None else True,
+        scores=scores,
     )
 
 

@@ -39,7 +39,12 @@ from edgetrain.models.detection.centres import OBJECT_NUMBERS
 from edgetrain.models.runtime.trainers.arrays import by_name, named_arrays
 from edgetrain.models.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.models.runtime.trainers.code import Code
-from edgetrain.models.runtime.trainers.declarations import read_image_input, read_train_metrics, read_tunable
+from edgetrain.models.runtime.trainers.declarations import (
+    IMAGE_INPUT,
+    read_image_input,
+    read_train_metrics,
+    read_tunable,
+)
 from edgetrain.models.runtime.trainers.frozen_weights import frozen_names
 from edgetrain.models.runtime.trainers.named_files import remarks_on_own_list
 from edgetrain.models.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
@@ -47,6 +52,7 @@ from edgetrain.models.runtime.trainers.reading import read_parameters
 from edgetrain.models.runtime.trainers.supplied import complete
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
+from edgetrain.tasks.files.text_input import read_text_input
 from edgetrain.tasks.files.trainer_measuring import (
     build_metric_attributes,
     should_call_predict,
@@ -99,6 +105,8 @@ class TrainerTask(ShortTask):
     export: ClassVar[Callable[..., Any] | None]
     #: The image that the exported graph takes.
     image_input: ClassVar[ImageInput | None] = None
+    #: The text that the exported graph takes. Without `read`, these are also the task's `columns`.
+    text_input: ClassVar[Columns | None] = None
     #: The file's `predict`, if it `predicts`.
     predict: ClassVar[Callable[..., Any] | None] = None
     #: Sentences about names in the file that do not have the effect which they suggest.
@@ -216,6 +224,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         tunable = read_tunable(module)
         train_metrics = read_train_metrics(module)
         parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST, (*PARAMETERS, *tunable))
+        text_input = read_text_input(module, full.parent)
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
         # From here on, `parameters` has only the settings that Edgetrain defines.
         parameters = {name: parameter for name, parameter in parameters.items() if name not in tunable}
@@ -251,7 +260,9 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
-    example = _describe_own_data(module, parameters, path) if reads else _describe_example(defined, path)
+    if text_input is not None and isinstance(defined.get(IMAGE_INPUT), Mapping):
+        raise TaskInvalid(f"{path} has text_input and image_input: expected only one of them")
+    example = _describe_own_data(module, parameters, path) if reads else _describe_example(defined, text_input, path)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         image_input = read_image_input(module, None if reads else example["x"].shape)
     attributes: dict[str, Any] = {
@@ -263,6 +274,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         **build_metric_attributes(defined, labels, path, predicts=predicts),
         **(_describe_detector(example["x"], path) if kind == "detection" else {}),
         "image_input": image_input,
+        "text_input": text_input,
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
@@ -376,9 +388,18 @@ def _describe_own_data(module: ModuleType, parameters: Mapping[str, inspect.Para
     return {"reads_own_data": True, "x": NO_INPUT, "y": (), "metrics": vars(module).get("metrics", ())}
 
 
-def _describe_example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
-    """Return the attributes that describe an example: from `example_shape`, or from a table's `columns`."""
+def _describe_example(defined: Mapping[str, Any], text_input: Columns | None, path: Path) -> dict[str, Any]:
+    """Return the attributes that describe an example: from `example_shape`, a table's `columns`, or `text_input`."""
     columns = defined.get("columns")
+    if isinstance(columns, Columns) and columns.tokenizer is not None:
+        raise TaskInvalid(f"{path}: its columns have a tokenizer: expected text_input, by which a trainer gets tokens")
+    if text_input is not None:
+        unused = [name for name in ("example_shape", "x_range") if name in defined]
+        if isinstance(columns, Columns):
+            unused.append("columns")
+        if unused:
+            raise TaskInvalid(f"{path}: {unused[0]} has no effect, because text_input describes an example: remove it")
+        columns = text_input
     table = {"columns": columns} if isinstance(columns, Columns) else {}
     shape = defined.get("example_shape", (table["columns"].width,) if table else None)
     if not isinstance(shape, tuple | list) or not all(isinstance(size, Integral) and int(size) > 0 for size in shape):

@@ -17,6 +17,7 @@ from typing import Final
 from edgetrain.common.text.python_sources import tree_of
 
 EXPORT: Final = "export"
+TEXT_INPUT: Final = "text_input"
 #: Names that do not decide what trained weights mean, so they may change between a run and its export.
 BESIDE_THE_MODEL: Final = frozenset({EXPORT, "train", "evaluate", "predict", "read", "load", "image_input"})
 
@@ -39,21 +40,23 @@ def may_read(main: str, files: Mapping[str, bytes]) -> bool:
     return has_read or any(b"from_flower" in source for source in files.values())
 
 
-def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str | None:
+def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes], *, reads: bool = False) -> str | None:
     """Return where the files `now` may define another model than the `trained` ones, or None if they cannot.
 
     The result is a path with a line, or with a statement that is gone. Comments, the file's docstring, the names
     `BESIDE_THE_MODEL`, and added files, imports and names do not count. Nor does a file that is missing `now`, because
-    it may have been used only by those names.
+    it may have been used only by those names. If the trainer `reads` its own data, `text_input` does not count either,
+    because it has not made the examples.
     """
+    beside = BESIDE_THE_MODEL | {TEXT_INPUT} if reads else BESIDE_THE_MODEL
     for path, source in trained.items():
         if path not in now or now[path] == source:
             continue
-        expected = [*_of_the_model(source)]
+        expected = [*_of_the_model(source, beside)]
         model_names = {name for statement in expected for name in _names(statement)}
         # The trained statements must all recur in their order, and `expected` has those that are still to come. Any
         # other statement is a change, unless it only binds names that the trained statements do not bind.
-        for statement in _of_the_model(now[path]):
+        for statement in _of_the_model(now[path], beside):
             if expected and ast.dump(statement) == ast.dump(expected[0]):
                 del expected[0]
             elif not (names := _names(statement)) or names & model_names:
@@ -63,10 +66,10 @@ def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str 
     return None
 
 
-def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
+def _of_the_model(source: bytes, beside: frozenset[str]) -> Iterator[ast.stmt]:
     """Yield the top-level statements of a file that may affect the model.
 
-    These are all except bare constants, such as the docstring, and statements that bind only names `BESIDE_THE_MODEL`.
+    These are all except bare constants, such as the docstring, and statements that bind only names in `beside`.
     An import of several names is split into one statement for each, so that a name can be added to it.
     """
     for statement in tree_of(source).body:
@@ -77,7 +80,7 @@ def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
         else:
             is_text = isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
             parts = [] if is_text else [statement]
-        yield from (part for part in parts if not (names := _names(part)) or names - BESIDE_THE_MODEL)
+        yield from (part for part in parts if not (names := _names(part)) or names - beside)
 
 
 def _names(statement: ast.stmt) -> set[str]:

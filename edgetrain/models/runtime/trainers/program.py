@@ -51,6 +51,7 @@ from edgetrain.models.runtime.trainers.modules import anew
 from edgetrain.models.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.models.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
 from edgetrain.models.runtime.trainers.supplied import SUPPLIED, complete, examples_in
+from edgetrain.models.runtime.trainers.tokens import as_inputs
 from edgetrain.models.runtime.training_program import Outcome
 
 #: Seeds are below this, which every framework accepts.
@@ -105,19 +106,21 @@ class TrainerProgram:
         with self._module(DataFileInvalid) as module, blamed(what, module.read, self._files, DataFileInvalid):
             return describe(module.read, readings)
 
-    def read_pairs(self, data: OwnData) -> Generator[tuple[Array, Array]]:
-        """Yield copies of each item's input and label.
+    def read_pairs(self, data: OwnData, *, of_texts: bool = False) -> Generator[tuple[Array, Array]]:
+        """Yield copies of each item's input and label. With `of_texts`, the input has to be a string.
 
         Only the measuring of an export looks into items. The caller closes the generator.
 
         Raises:
-            TaskInvalid: the code raises, or an item is not a pair of arrays or numbers.
+            TaskInvalid: the code raises, or an item is not a pair of such an input and numbers.
         """
+        kinds = ("U" if of_texts else "fiub", "fiub")
+        expected = "(text, label) with the label as a number" if of_texts else "(input, label) as numbers"
         with self._module(TaskInvalid) as module, blamed("read", module.read, self._files, TaskInvalid), seeded(0):
             for item in islice(read_again(module.read, data), len(data)):
                 pair = [np.array(array_of(one)) for one in item] if isinstance(item, tuple | list) else []
-                if [one.dtype.kind in "fiub" for one in pair] != [True, True]:
-                    raise Misused("read returns items that a request cannot bring: expected (input, label) as numbers")
+                if len(pair) != 2 or any(one.dtype.kind not in kind for one, kind in zip(pair, kinds, strict=True)):
+                    raise Misused(f"read returns items that a request cannot bring: expected {expected}")
                 yield pair[0], pair[1]
 
     def train(
@@ -310,7 +313,7 @@ class TrainerProgram:
         if spec.kind == "detection":
             return weight_copies, np.array(x, np.uint8), list_objects(labels)
         label_type = np.int64 if spec.kind == "classification" else np.float32
-        return weight_copies, np.array(x, np.float32), np.array(labels, label_type)
+        return weight_copies, as_inputs(spec, x), np.array(labels, label_type)
 
 
 def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:

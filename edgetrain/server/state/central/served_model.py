@@ -21,7 +21,7 @@ from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, parse_answers
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
-from edgetrain.models.inference.interfaces import read_served_interface
+from edgetrain.models.inference.interfaces import read_served_interface, read_served_spec
 from edgetrain.models.inference.predictor import open_encoder
 from edgetrain.models.inference.reading import NPY
 from edgetrain.notes import find_note, read_message
@@ -56,6 +56,7 @@ class ServedModel:
         self._version = version
         # Requests go to `interface.task`, so that has to be the name under which the model is served.
         self.interface = read_served_interface(spec, version, models.get).model_copy(update={"task": task})
+        spec = read_served_spec(spec, version, models.get)
         # A form says how a table's columns are encoded. Other inputs have none.
         form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and spec.input_spec.columns is not None else None
         reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)

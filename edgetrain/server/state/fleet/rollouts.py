@@ -33,6 +33,7 @@ from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_si
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
+from edgetrain.models.inference.interfaces import read_served_spec
 from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, list_needed_files
 from edgetrain.server.state.change_entries import note
 from edgetrain.server.state.comparisons import read_comparison
@@ -277,7 +278,7 @@ class Rollouts:
             spec = read_record(self.models, stored[keys.DETECTOR_FILE], DetectorSpec)
         else:
             spec = read_record(self.models, stored[keys.SPEC_FILE], TaskSpec)
-        return list_program_features(spec, only_predicts=True)
+        return list_program_features(read_served_spec(spec, manifest.version, self.models.get), only_predicts=True)
 
     def _is_intact(self, entry: FileEntry) -> bool:
         try:
