@@ -4,7 +4,7 @@ edgetrain simulate --task lora_classifier.py --csv questions.csv --clients 3 --r
 
 import torch
 from peft import LoraConfig, get_peft_model, get_peft_model_state_dict, set_peft_model_state_dict
-from transformers import AutoModelForSequenceClassification
+from transformers import AutoModelForSequenceClassification, logging
 
 from edgetrain import ClientSettings
 
@@ -13,6 +13,8 @@ BASE = "sentence-transformers/all-MiniLM-L6-v2"
 text_input = {"tokenizer": BASE, "length": 64, "column": "text"}
 label_column = "category"
 labels = ["card_arrival", "exchange_rate", "lost_or_stolen_card", "pin_blocked"]
+logging.set_verbosity_error()
+logging.disable_progress_bar()
 
 
 def network(weights=None):
