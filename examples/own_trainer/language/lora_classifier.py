@@ -26,7 +26,7 @@ def network(weights=None):
 
 
 def initial_weights():
-    return get_peft_model_state_dict(network())  # only the adapter and the last layer travel
+    return get_peft_model_state_dict(network(), save_embedding_layers=False)  # only the adapter and the last layer
 
 
 def train(weights, x, y, batches, learning_rate=0.003):
@@ -36,7 +36,7 @@ def train(weights, x, y, batches, learning_rate=0.003):
         optimizer.zero_grad()
         net(**x[rows].convert(torch.as_tensor), labels=torch.as_tensor(y[rows])).loss.backward()
         optimizer.step()
-    return get_peft_model_state_dict(net)
+    return get_peft_model_state_dict(net, save_embedding_layers=False)
 
 
 @torch.no_grad()

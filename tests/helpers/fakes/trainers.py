@@ -89,6 +89,41 @@ def write_graph(
     return file
 
 
+def write_token_graph(
+    folder: Path,
+    rows: np.ndarray,
+    *,
+    names: Sequence[str] = ("input_ids", "attention_mask"),
+    length: int | str = "tokens",
+    pad_id: int = 0,
+    is_summed: bool = True,
+) -> None:
+    """Write a `model.onnx` that adds up the `rows` of a text's tokens. Without a mask, it leaves out the `pad_id`."""
+    ids = "input_ids" if "input_ids" in names else names[0]
+    mask = "attention_mask" if "attention_mask" in names else "is_token"
+    constants = {"rows": np.float32(rows), "pad": np.array(pad_id), "one": np.array([1]), "two": np.array([2])}
+    nodes = [
+        helper.make_node("Equal", [ids, "pad"], ["is_padding"]),
+        helper.make_node("Not", ["is_padding"], ["is_token"]),
+        helper.make_node("Cast", [mask], ["flat"], to=onnx.TensorProto.FLOAT),
+        helper.make_node("Unsqueeze", ["flat", "two"], ["factors"]),
+        # Another type than 0 would select another row.
+        helper.make_node("Add", [ids, "token_type_ids"], ["chosen"])
+        if "token_type_ids" in names
+        else helper.make_node("Identity", [ids], ["chosen"]),
+        helper.make_node("Gather", ["rows", "chosen"], ["embedded"]),
+        helper.make_node("Mul", ["embedded", "factors"], ["masked" if is_summed else "logits"]),
+    ]
+    if is_summed:
+        nodes.append(helper.make_node("ReduceSum", ["masked", "one"], ["logits"], keepdims=0))
+    inputs = [helper.make_tensor_value_info(name, onnx.TensorProto.INT64, [1, length]) for name in names]
+    stored = [numpy_helper.from_array(array, name) for name, array in constants.items()]
+    graph = helper.make_graph(nodes, "graph", inputs, [onnx.ValueInfoProto(name="logits")], stored)
+    onnx.save(
+        helper.make_model(graph, opset_imports=[helper.make_opsetid("", 17)], ir_version=8), folder / "model.onnx"
+    )
+
+
 def write_detector(folder: Path, rows: np.ndarray) -> Path:
     """Write a graph that has these final detections for every image of 32 x 64 pixels."""
     steps = [("ReduceMean", None, {"axes": [1], "keepdims": 0}), "ReduceMean", ("Mul", 0), ("Add", rows[None])]
