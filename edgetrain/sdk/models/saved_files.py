@@ -225,16 +225,21 @@ def spare_users_files(folder: Path, update: FolderUpdate) -> None:
     _write_record(update.staged, staged | kept)
 
 
+def is_exported(name: str) -> bool:
+    """Return whether a file in a trainer's folder comes from its `export`, or describes the result."""
+    described = (keys.TOKENIZER_FILE, keys.USAGE_FILE, keys.USAGE_FACTS_FILE)
+    return name in (*ONNX_FILES, *described) or EXPORT_FOLDER in Path(name).parts[:-1]
+
+
 def _may_stay(name: str, staged: Collection[str]) -> bool:
     """Return whether a file stays when the same model is saved again.
 
-    One from a trainer's `export` does not, because that code may change while the weights stay. Nor does the one about
-    a client: a client that keeps the shared model has the same model in a folder that says whose it is.
+    One from or about a trainer's `export` does not, because that code may change while the weights stay. Nor does the
+    one about a client: a client that keeps the shared model has the same model in a folder that says whose it is.
     """
-    is_exported = name in ONNX_FILES or EXPORT_FOLDER in Path(name).parts[:-1]
     if name == keys.CLIENT_FILE or saved_models.is_outdated(name):
         return False
-    return not (is_exported and keys.TRAINER_FILE in staged)
+    return not (is_exported(name) and keys.TRAINER_FILE in staged)
 
 
 def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:

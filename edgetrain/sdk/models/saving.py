@@ -182,7 +182,7 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
 
 def describe_for_other_programs(model: StagedModel, folder: Path) -> None:
     """Write what a program needs to know to run the model without Edgetrain."""
-    from edgetrain.sdk.models.usage.writing import write_tokenizer, write_usage
+    from edgetrain.sdk.models.usage.writing import write_usage
 
     if (body := model.read(keys.SPEC_FILE)) is not None:
         try:
@@ -190,7 +190,6 @@ def describe_for_other_programs(model: StagedModel, folder: Path) -> None:
         except DataInvalid as error:  # such as that of a later release, whose files can still be downloaded
             model.note(f"The folder gets no description of the model: {error}")
             return
-        write_tokenizer(model)
     # A program that runs the model's files itself has to apply the thresholds, so they get a file with their rule.
     state_thresholds(model.folder)
     write_usage(model, folder)

@@ -34,11 +34,11 @@ from edgetrain.sdk.models.model_source import ClientModel, ModelSource
 from edgetrain.sdk.models.registry import stage_version
 from edgetrain.sdk.models.saved_files import (
     BUCKET,
-    EXPORT_FOLDER,
     ONNX_FILES,
     PARTS,
     find_own_files,
     find_version_folder,
+    is_exported,
     read_checksums,
     read_folder_manifest,
     read_task_name,
@@ -189,9 +189,8 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
 
     def stage(staged: Path) -> None:
         for name, (file, sha256) in _list_saved_files(folder, version).items():
-            is_exported = name in ONNX_FILES or name.startswith(f"{EXPORT_FOLDER}/")
             # The trainer's `export` will write these files again.
-            if trainer is not None and is_exported:
+            if trainer is not None and is_exported(name):
                 continue
             (staged / name).parent.mkdir(parents=True, exist_ok=True)
             if file.is_file():

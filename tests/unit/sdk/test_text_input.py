@@ -6,6 +6,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import edgetrain
@@ -20,6 +21,7 @@ from edgetrain.server.state.fleet.rollouts import Rollouts
 from tests.helpers.fakes.trainers import session_of
 from tests.helpers.fakes.workers import without_workers
 from tests.helpers.sentences import IDS, TOKENIZER
+from tests.helpers.without_edgetrain import check_descriptions
 
 __all__ = ["without_workers"]  # a fixture
 
@@ -109,10 +111,22 @@ def test_a_saved_model_answers_sentences(tmp_path, source):
     assert "model.onnx is as good as the trainer" in said
     result.save(saved := tmp_path / "saved")
     assert edgetrain.predict(saved, NEW).values == pytest.approx(PROBABILITIES, abs=1e-6)
+    assert edgetrain.encode(saved, NEW)[0].tolist() == [IDS["[CLS]"], IDS["refund"], IDS["[SEP]"], -1, -1, -1]
+    check_descriptions("ONNX Runtime", [(saved, pd.DataFrame(NEW))])
     (tmp_path / "new.csv").write_text("message\nRefund\nmy router is BROKEN\n")
     assert edgetrain.predict(saved, tmp_path / "new.csv").values == pytest.approx(PROBABILITIES[:2], abs=1e-6)
     with pytest.raises(InputInvalid, match="number 1 is -2: expected a whole number from -1"):
         load_tested(saved, None).predict(np.array([[2, -2, 3, -1, -1, -1]], np.float32))
+
+
+def test_the_description_of_an_export_goes_with_it(tmp_path):
+    result, _ = simulate(tmp_path, READS + DECLARED)
+    saved = result.save(tmp_path / "saved")
+    files = {"model.onnx", "tokenizer.json", "USAGE.md", "usage.json"}
+    assert files <= {file.name for file in saved.iterdir()}
+    write(tmp_path, READS.replace('write_token_graph(folder, weights["rows"])', '(folder / "other").touch()'))
+    edgetrain.export(saved, task=tmp_path / "toy.py")
+    assert not files & {file.name for file in saved.iterdir()}
 
 
 def test_text_input_may_be_added_after_a_run_with_read(tmp_path):

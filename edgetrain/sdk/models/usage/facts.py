@@ -42,6 +42,7 @@ class ModelFiles:
         parts: the answers within that output: one, or one for each head of the model.
         takes_columns: whether its `model.onnx` has an input for each column, in place of one encoded example.
         cuts_padding: whether its `model.tflite` also takes an example without the padding after its tokens.
+        pad_id: if its `model.onnx` is a trainer's and takes token ids, the id that pads them.
     """
 
     names: Collection[str]
@@ -49,6 +50,7 @@ class ModelFiles:
     parts: Sequence[AnswerPart]
     takes_columns: bool
     cuts_padding: bool = False
+    pad_id: int | None = None
 
 
 def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
@@ -131,8 +133,11 @@ def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
             "first": columns.width - columns.token_inputs,
             "count": columns.token_inputs,
             "padding": NO_TOKEN,
-            "litert_needs_padding": not files.cuts_padding,
         }
+        if files.pad_id is None:
+            facts["tokens"]["litert_needs_padding"] = not files.cuts_padding
+        else:
+            facts["tokens"]["onnx_padding"] = files.pad_id
     if files.takes_columns:
         facts["onnx_outputs"] = name_outputs(files.parts, [one.name for one in inputs])
     return facts

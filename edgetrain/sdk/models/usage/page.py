@@ -93,7 +93,10 @@ def _write_first_call(facts: Facts) -> str:
 
 
 def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
-    yield wording.EXAMPLES.format(shape=", ".join(map(str, facts["shape"])))
+    if (pad_id := facts.get("tokens", {}).get("onnx_padding")) is not None:
+        yield wording.TRAINERS_TOKENS.format(pad_id=pad_id)
+    else:
+        yield wording.EXAMPLES.format(shape=", ".join(map(str, facts["shape"])))
     if "columns" in facts:
         rows = [
             (_name_positions(one["first"], one["count"]), _quote(one["name"]), _describe_numbers(one))
@@ -138,7 +141,7 @@ def _describe_tokens(tokens: Facts) -> Iterator[str]:
     yield wording.TOKENS.format_map(tokens)
     if len(tokens["columns"]) > 1:
         yield wording.SEVERAL_TEXTS.format(first=tokens["first"], texts=len(tokens["columns"]))
-    if not tokens["litert_needs_padding"]:
+    if tokens.get("litert_needs_padding") is False:
         yield wording.WITHOUT_PADDING
 
 
@@ -167,7 +170,7 @@ def _describe_numbers(column: Facts) -> str:
 
 
 def _describe_output(files: ModelFiles) -> Iterator[str]:
-    yield wording.OUTPUT.format(output=files.output)
+    yield (wording.OUTPUT if files.pad_id is None else wording.TRAINERS_OUTPUT).format(output=files.output)
     # Only the parts of a model with several heads have a prefix: the head's name and an underscore.
     if files.parts[0].prefix:
         yield wording.HEADS
@@ -205,9 +208,10 @@ def _list_shared_code(facts: Facts) -> Iterator[str]:
 def _describe_runtimes(facts: Facts, files: ModelFiles) -> Iterator[str]:
     """Yield a heading and a program for each model in the folder."""
     by_column = programs.ONNX_WITH_COLUMNS.replace(programs.SLOT, programs.ONNX_TOKENS if "tokens" in facts else "")
+    by_example = programs.ONNX if files.pad_id is None else programs.TRAINERS_ONNX
     litert = programs.LITERT.replace(programs.SLOT, programs.CUT_PADDING if files.cuts_padding else "")
     runtimes = (
-        (keys.ONNX_FILE, "ONNX Runtime", by_column if files.takes_columns else programs.ONNX),
+        (keys.ONNX_FILE, "ONNX Runtime", by_column if files.takes_columns else by_example),
         (keys.KERAS_FILE, "Keras", programs.KERAS),
         (keys.MODEL_FILE, "LiteRT", litert),
     )

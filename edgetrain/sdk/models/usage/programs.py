@@ -382,6 +382,28 @@ def predict(rows):
 print(predict(rows))
 """
 
+# For the graph that a trainer with `text_input` has exported. An input with another name than these two takes the ids.
+TRAINERS_ONNX: Final = f"""
+import onnxruntime
+
+session = onnxruntime.InferenceSession("{keys.ONNX_FILE}")
+sources = session.get_inputs()
+length = max(one.shape[1] if isinstance(one.shape[1], int) else 0 for one in sources)  # 0 if it is open
+
+def run(example):
+    found = example[example != usage["tokens"]["padding"]]
+    ids = np.full((1, length or len(found) or 1), usage["tokens"]["onnx_padding"])
+    ids[0, : len(found)] = found
+    others = {{"attention_mask": np.indices(ids.shape)[1] < len(found), "token_type_ids": 0 * ids}}
+    types = {{one.name: one.type.replace("float)", "float32)")[len("tensor(") : -1] for one in sources}}
+    return session.run([usage["output"]], {{name: others.get(name, ids).astype(kind) for name, kind in types.items()}})
+
+def predict(rows):
+    return answer([run(example) for example in encode(rows)])
+
+print(predict(rows))
+"""
+
 KERAS: Final = f"""
 import keras
 

@@ -72,6 +72,15 @@ Unless a model takes your columns, it takes float32 of the shape [examples, {sha
 not scale the numbers: the model does that. With Edgetrain, `edgetrain.encode(FOLDER, rows)` returns this array.
 """
 
+#: Replaces it for the graph that a trainer with `text_input` has exported.
+TRAINERS_TOKENS: Final = """
+`model.onnx` takes the token ids of one text in a call, as whole numbers of the shape [1, tokens]. \
+If it has a fixed length, fill that with
+the id {pad_id}, and otherwise leave the padding out. If it has these inputs, \
+`attention_mask` is 1 for a token and 0 for padding, and
+`token_type_ids` is 0. The ids come from this example, which `edgetrain.encode(FOLDER, rows)` also returns:
+"""
+
 #: A column's kind -> how its numbers are computed.
 FORMULAS: Final = {
     "category": """
@@ -170,6 +179,7 @@ OTHER_INPUTS: Final = {
 ARRAYS: Final = "An example is an array like those of the training data."
 
 OUTPUT: Final = "For such an example, the model has one output, which LiteRT calls `{output}`."
+TRAINERS_OUTPUT: Final = "The answer is the graph's output `{output}`."
 HAZARD_RATIO: Final = (
     "The hazard ratio compares a row with the average training row: at 2, the event comes at twice the rate. "
     "It is neither a time nor a probability."

@@ -11,10 +11,12 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.common.whole_files import write_files
+from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
 from edgetrain.inputs.tables.tokens import Tokenizer
-from edgetrain.models.inference.answer_parts import list_answer_parts
+from edgetrain.models.inference.answer_parts import AnswerPart, list_answer_parts
+from edgetrain.models.inference.interfaces import add_served_columns
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.coefficients import format_csv, tabulate_folder
 from edgetrain.sdk.models.model_source import ClientModel
@@ -35,10 +37,13 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     If `folder` has the same model already, its other formats will stay there, so they are described, too.
 
     Nothing is written for a detector, which has its `detector.json` instead. Nor is it for a model without
-    `model.tflite`, such as a trainer's, whose export is known only to its author.
+    `model.tflite`, such as a trainer's, whose export is known only to its author, unless it has `text_input`.
     """
-    has_own_files = all((model.folder / name).is_file() for name in (keys.SPEC_FILE, keys.MODEL_FILE))
-    if not has_own_files or model.spec.kind == "detection":
+    if not (model.folder / keys.SPEC_FILE).is_file() or model.spec.kind == "detection":
+        return
+    _write_tokenizer(model)
+    if not (model.folder / keys.MODEL_FILE).is_file():
+        _write_trainers_usage(model)
         return
     try:
         with quiet():  # LiteRT prints a greeting
@@ -52,18 +57,44 @@ def write_usage(model: StagedModel, folder: Path) -> None:
     files = ModelFiles(
         paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns, frozen.cuts_padding
     )
-    # Only a personal model has this file, which says whose model it is.
-    body = model.read(keys.CLIENT_FILE)
-    owner = None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).introduce()
     table = tabulate_folder(model)
-    write_files(model.folder, describe_usage(model.spec, files, owner, table))
+    write_files(model.folder, describe_usage(model.spec, files, _name_owner(model), table))
     if table is not None:
         write_files(model.folder, {keys.COEFFICIENTS_FILE: format_csv(table)})
 
 
-def write_tokenizer(model: StagedModel) -> None:
+def _write_trainers_usage(model: StagedModel) -> None:
+    """Describe a trainer's `model.onnx`, if it takes the tokens of a text."""
+    onnx = _read_onnx_spec(model)
+    if onnx is None or onnx.text is None:
+        return
+    served = onnx.interface
+    # The graph's examples and labels are in `onnx.json`, because the `task.json` of a trainer with `read` lacks them.
+    x = model.spec.x.model_copy(update={"shape": served.shape})
+    spec = add_served_columns(model.spec, onnx).model_copy(update={"x": x})
+    count = len(parse_record(model.read(keys.SELF_TEST_FILE) or b"", keys.SELF_TEST_FILE, SelfTest).answer)
+    are_logits = served.kind != "regression" and not onnx.are_probabilities
+    part = AnswerPart("", served.kind, served.labels, (), spec.thresholds, 0, count, are_logits)
+    files = ModelFiles([keys.ONNX_FILE], onnx.output, [part], takes_columns=False, pad_id=onnx.text.pad_id)
+    write_files(model.folder, describe_usage(spec, files, _name_owner(model)))
+
+
+def _read_onnx_spec(model: StagedModel) -> OnnxSpec | None:
+    body = model.read(keys.ONNX_SPEC_FILE)
+    return None if body is None else parse_record(body, keys.ONNX_SPEC_FILE, OnnxSpec)
+
+
+def _name_owner(model: StagedModel) -> str | None:
+    """Return the sentence that says whose a personal model is, or None for any other model."""
+    body = model.read(keys.CLIENT_FILE)
+    return None if body is None else parse_record(body, keys.CLIENT_FILE, ClientModel).introduce()
+
+
+def _write_tokenizer(model: StagedModel) -> None:
     """Write the tokenizer of a model's columns, if they have one. A pretrained one comes with its licence."""
-    tokenizer = Tokenizer.of_json(model.spec.input_spec.columns or {})
+    onnx = _read_onnx_spec(model)
+    spec = model.spec if onnx is None else add_served_columns(model.spec, onnx)
+    tokenizer = Tokenizer.of_json(spec.input_spec.columns or {})
     if tokenizer is None:
         return
     write_files(model.folder, {keys.TOKENIZER_FILE: tokenizer.describe_for_library().encode()})
