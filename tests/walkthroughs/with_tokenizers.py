@@ -11,7 +11,7 @@ import numpy as np
 import tokenizers
 from transformers import AutoTokenizer
 
-from edgetrain.models.runtime.trainers.tokens import Tokens, read_pad_id
+from edgetrain.models.runtime.token_inputs import Tokens, read_pad_id
 from edgetrain.tasks.files.text_input import read_text_input
 
 LENGTH = 16

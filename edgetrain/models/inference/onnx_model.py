@@ -21,7 +21,7 @@ from edgetrain.common.usage_reports import disable_usage_reports
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.contracts.predictions import ImageInput, TextInput
 from edgetrain.errors import DataInvalid, ProgramInvalid
-from edgetrain.models.runtime.trainers.tokens import ATTENTION_MASK, INPUT_IDS, TOKEN_TYPE_IDS, Tokens
+from edgetrain.models.runtime.token_inputs import ATTENTION_MASK, INPUT_IDS, TOKEN_TYPE_IDS, Tokens
 
 #: ONNX Runtime's name of each supported input type -> NumPy's type.
 INPUT_TYPES: Final = {

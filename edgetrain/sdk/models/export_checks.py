@@ -21,9 +21,9 @@ from edgetrain.models.detection.output_formats import select_detections
 from edgetrain.models.inference.answers import complete_probabilities, logits_to_probabilities
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.predictor import load_onnx
+from edgetrain.models.runtime.token_inputs import SENTENCES, as_inputs
 from edgetrain.models.runtime.trainers.answers import pieces_of
 from edgetrain.models.runtime.trainers.boxes import read_predictions
-from edgetrain.models.runtime.trainers.tokens import SENTENCES, as_inputs
 
 #: The number of made-up examples in a comparison.
 EXAMPLES: Final = 4

@@ -31,7 +31,7 @@ from edgetrain.models.inference.made_up_inputs import encode_self_test, find_fin
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.runtime.frozen_model import LOGITS
-from edgetrain.models.runtime.trainers.tokens import SENTENCES, read_pad_id
+from edgetrain.models.runtime.token_inputs import SENTENCES, read_pad_id
 
 PROBABILITIES = "probabilities"
 VALUES = "values"

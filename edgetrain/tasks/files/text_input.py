@@ -15,9 +15,9 @@ import numpy as np
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.columns import Columns, Text
 from edgetrain.inputs.tables.tokens import Tokenizer
+from edgetrain.models.runtime.token_inputs import SENTENCES, TOKEN_TYPE_IDS, Tokens, read_pad_id
 from edgetrain.models.runtime.trainers.calls import Misused
 from edgetrain.models.runtime.trainers.definitions import TEXT_INPUT
-from edgetrain.models.runtime.trainers.tokens import SENTENCES, TOKEN_TYPE_IDS, Tokens, read_pad_id
 
 EXPECTED: Final = 'expected a dict such as {"tokenizer": "FacebookAI/roberta-base", "length": 128, "column": "text"}'
 #: The usual names of the token for padding, for a file that does not say which it is.

@@ -11,7 +11,7 @@ import pytest
 import edgetrain
 from edgetrain.errors import InputInvalid, ModelNotFound, TaskInvalid
 from edgetrain.models.inference.self_test import load_tested
-from edgetrain.models.runtime.trainers.tokens import Tokens, read_pad_id
+from edgetrain.models.runtime.token_inputs import Tokens, read_pad_id
 from edgetrain.sdk.models.attaching import attach_onnx
 from edgetrain.sdk.models.exports import open_exporter
 from edgetrain.sdk.models.registry import find_model

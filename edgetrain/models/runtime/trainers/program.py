@@ -39,6 +39,7 @@ from edgetrain.models.runtime.optimizers import Optimizer
 from edgetrain.models.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
 from edgetrain.models.runtime.programs import Program, load_built
 from edgetrain.models.runtime.steps import Correction
+from edgetrain.models.runtime.token_inputs import as_inputs
 from edgetrain.models.runtime.trainers.answers import pieces_of
 from edgetrain.models.runtime.trainers.arrays import array_of, as_given, like
 from edgetrain.models.runtime.trainers.boxes import list_objects, pad_detections
@@ -51,7 +52,6 @@ from edgetrain.models.runtime.trainers.modules import anew
 from edgetrain.models.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.models.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
 from edgetrain.models.runtime.trainers.supplied import SUPPLIED, complete, examples_in
-from edgetrain.models.runtime.trainers.tokens import as_inputs
 from edgetrain.models.runtime.training_program import Outcome
 
 #: Seeds are below this, which every framework accepts.
