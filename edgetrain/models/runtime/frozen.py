@@ -106,7 +106,8 @@ def measure(
     answers = None
     # Many rows of a table are faster in batches. These do not watch the clock, so they are used only without a
     # deadline. `run` returns None if batches fail, or answer differently from single rows.
-    if spec.input_spec.columns is not None and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
+    fewest = row_batches.MIN_TEXTS if spec.token_inputs else row_batches.MIN_ROWS
+    if spec.input_spec.columns is not None and len(x) >= fewest and deadline == math.inf:
         loaded = FrozenModel(model, in_place=spec.is_standalone)
         answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:

@@ -118,8 +118,7 @@ class FrozenModel:
             ProgramInvalid: it is not a model for such examples.
         """
         try:
-            batch = self.encoded(example).reshape(1, *self.shape)
-            self._set_input(cut_padding(batch) if self.cuts_padding else batch)
+            self._set_input(self.encoded(example).reshape(1, *self.shape))
             with known_causes():
                 self.interpreter.invoke()
         except (ValueError, RuntimeError) as error:
@@ -137,6 +136,8 @@ class FrozenModel:
 
     def _set_input(self, batch: Array) -> None:
         """Give the interpreter a batch, after resizing it if the last one had another shape."""
+        if self.cuts_padding:
+            batch = cut_padding(batch)
         if tuple(self._input["shape"]) != batch.shape:
             self.interpreter.resize_tensor_input(self._input["index"], batch.shape)
             self._input["shape"] = batch.shape

@@ -5,7 +5,7 @@ only if the results stay the same (`edgetrain.tasks.compiler.open_length`).
 """
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
@@ -13,7 +13,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts.columns import NO_TOKEN
 
 #: An open side in LiteRT's shapes.
-OPEN = -1
+OPEN: Final = -1
 
 
 def has_open_length(details: Mapping[str, Any]) -> bool:
@@ -29,3 +29,24 @@ def measure_lengths(x: Array) -> Array:
 def cut_padding(x: Array) -> Array:
     """Return examples [examples, width] without the padding that all of them have."""
     return x[:, : measure_lengths(x).max()]
+
+
+def set_batch(file: bytes, batch: int) -> bytes:
+    """Return a `model.tflite` of open length that takes this many examples at once, in place of one.
+
+    A RESHAPE can leave only one side open, so the batch has to be written into its shape.
+    """
+    from ai_edge_litert import schema_py_generated as schema
+
+    changed = bytearray(file)
+    model = schema.Model.GetRootAs(changed, 0)
+    graph = model.Subgraphs(0)
+    # These arrays are views of the file's bytes.
+    graph.Tensors(graph.Inputs(0)).ShapeAsNumpy()[0] = batch
+    for operator in map(graph.Operators, range(graph.OperatorsLength())):
+        if model.OperatorCodes(operator.OpcodeIndex()).BuiltinCode() != schema.BuiltinOperator.RESHAPE:
+            continue
+        shape = model.Buffers(graph.Tensors(operator.Inputs(1)).Buffer())
+        if shape.DataLength() and (sides := shape.DataAsNumpy().view("<i4"))[0] == 1:
+            sides[0] = batch
+    return bytes(changed)

@@ -21,6 +21,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import EdgetrainError
 from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.models.runtime.padding import measure_lengths, set_batch
 
 #: Fewer rows do not repay the preparation.
 MIN_ROWS: Final = 1000
@@ -29,6 +30,10 @@ CHECKED_ROWS: Final = 32
 #: The rows in one batch, for a network and for a forest.
 NETWORK_ROWS: Final = 256
 FOREST_ROWS: Final = 2048
+#: For a sentence encoder, whose rows take much longer: the fewest rows, those in a batch, and those that are compared.
+MIN_TEXTS: Final = 64
+TEXT_ROWS: Final = 8
+CHECKED_TEXTS: Final = 4
 
 logger = logging.getLogger(__name__)
 
@@ -41,18 +46,17 @@ class RowBatches:
         self._spec = spec
         self._model = model
         self._output = output
-        # In a batch, each text would take as long as the longest.
-        self._is_usable = not model.cuts_padding
+        self._is_usable = True
 
     def run(self, x: Array) -> Array | None:
         """Return the outputs for all rows, or None if the caller has to ask the model for each."""
-        if len(x) < MIN_ROWS or not self._is_usable:
+        has_texts = self._model.cuts_padding
+        if len(x) < (MIN_TEXTS if has_texts else MIN_ROWS) or not self._is_usable:
             return None
-        size = FOREST_ROWS if self._spec.is_standalone else NETWORK_ROWS
         try:
             with quiet():  # LiteRT prints why it cannot change a shape
-                outputs = np.concatenate([self._run_batch(x[begin : begin + size]) for begin in range(0, len(x), size)])
-            checked = np.linspace(0, len(x) - 1, CHECKED_ROWS).astype(int)
+                outputs = self._run_texts(x) if has_texts else self._run_rows(x)
+            checked = np.linspace(0, len(x) - 1, CHECKED_TEXTS if has_texts else CHECKED_ROWS).astype(int)
             single = [self._model.run(x[row], self._output) for row in checked]
             self._is_usable = len(outputs) == len(x) and np.array_equal(outputs[checked], single)
         except (OSError, ValueError, RuntimeError, EdgetrainError) as error:
@@ -61,11 +65,25 @@ class RowBatches:
             self._is_usable = False
         return outputs if self._is_usable else None
 
+    def _run_rows(self, x: Array) -> Array:
+        size = FOREST_ROWS if self._spec.is_standalone else NETWORK_ROWS
+        return np.concatenate([self._run_batch(x[begin : begin + size]) for begin in range(0, len(x), size)])
+
+    def _run_texts(self, x: Array) -> Array:
+        """Answer texts of similar length together, because each takes as long as the longest of its batch."""
+        order = measure_lengths(x).argsort()
+        # The shortest is repeated to fill the batches.
+        spare = -len(x) % TEXT_ROWS
+        batches = np.pad(order, (spare, 0), "edge").reshape(-1, TEXT_ROWS)
+        return np.concatenate([self._run_batch(x[rows]) for rows in batches])[spare + order.argsort()]
+
     @cached_property
     def _run_batch(self) -> Callable[[Array], Array]:
         """The function that answers a batch: a second interpreter for a network, and the learner for trees."""
         if not self._spec.is_standalone:
-            return partial(FrozenModel(self._folder / keys.MODEL_FILE).run_batch, output=self._output)
+            file = self._folder / keys.MODEL_FILE
+            model = FrozenModel(set_batch(file.read_bytes(), TEXT_ROWS) if self._model.cuts_padding else file)
+            return partial(model.run_batch, output=self._output)
         from edgetrain.federated.learners.trees.serving import ForestLearner
         from edgetrain.federated.weights import decode
         from edgetrain.models.runtime.learners import load_learner

@@ -19,6 +19,7 @@ from edgetrain.tasks.compiler.half_precision import operator_of, pack_model
 #: The tokens of the examples with which a changed file is tried, and the relative difference that counts as rounding.
 TRIED_TOKENS: Final = 3
 ROUNDING: Final = 1e-4
+MATRIX: Final = 2
 
 
 def open_length(file: bytes, spec: TaskSpec, signature: str | None = None) -> bytes:
@@ -59,7 +60,7 @@ def _open_shape(model: Any, graph: Any, operator: Any, length: int) -> None:
     if length not in sides:
         return
     # The batch may have been the open side.
-    sides = graph.tensors[operator.outputs[0]].shape.tolist()
+    sides = _restore_batch(model, graph, operator.outputs[0])
     sides[sides.index(length)] = OPEN
     tensor = schema.TensorT()
     tensor.type = schema.TensorType.INT32
@@ -69,6 +70,24 @@ def _open_shape(model: Any, graph: Any, operator: Any, length: int) -> None:
     model.buffers[-1].data = np.array(sides, "<i4").view(np.uint8)
     operator.inputs = [operator.inputs[0], len(graph.tensors)]
     graph.tensors.append(tensor)
+
+
+def _restore_batch(model: Any, graph: Any, place: int) -> list[int]:
+    """Give a tensor back the leading sides of 1 that the converter has dropped, and return its shape.
+
+    Its first side is then the batch, which `padding.set_batch` can change.
+    """
+    tensor = graph.tensors[place]
+    for reader in (operator for operator in graph.operators if place in operator.inputs):
+        result = graph.tensors[reader.outputs[0]]
+        kind = operator_of(model, reader)
+        if kind == schema.BuiltinOperator.FULLY_CONNECTED and len(tensor.shape) == len(result.shape) == MATRIX:
+            reader.builtinOptions.keepNumDims = True
+            result.shape = [1, *result.shape]
+        elif kind != schema.BuiltinOperator.ADD:
+            continue
+        tensor.shape = [*[1] * (len(result.shape) - len(tensor.shape)), *tensor.shape]
+    return [*map(int, tensor.shape)]
 
 
 def _run(file: bytes, signature: str | None, x: Array) -> Array:

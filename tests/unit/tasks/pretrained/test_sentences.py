@@ -13,6 +13,7 @@ from edgetrain.models.runtime import interpreters
 from edgetrain.models.runtime.features import Features
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.models.runtime.loading import load
+from edgetrain.models.runtime.row_batches import RowBatches
 from edgetrain.tables import Columns, Number, Text, Tokenizer
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
@@ -50,6 +51,7 @@ def build(tmp_path, features):
     (file := tmp_path / "topics.py").write_text(TASK.replace("{}", features))
     built = build_program(get_task(str(file)))
     frozen = fill_template(built.files[keys.TEMPLATE_FILE], built.spec, decode(built.files[keys.WEIGHTS_FILE]))
+    (tmp_path / keys.MODEL_FILE).write_bytes(frozen)
     return built, FrozenModel(frozen), Columns.of_json(built.spec.input_spec.columns)
 
 
@@ -70,6 +72,9 @@ def test_texts_are_encoded_without_their_padding_and_as_keras_does(tmp_path, mon
     kernel, bias = (decode(built.files[keys.WEIGHTS_FILE])[one.name] for one in built.spec.weights)
     assert frozen.cuts_padding
     np.testing.assert_allclose([frozen.run(one, "logits") for one in x], wanted @ kernel + bias, atol=1e-5)
+    many = np.tile(x, (11, 1))
+    together = RowBatches(tmp_path, built.spec, frozen, "logits").run(many)
+    np.testing.assert_array_equal(together, [frozen.run(one, "logits") for one in many])
 
 
 @pytest.mark.parametrize("tokens", ["row[:, 17:]", "ops.mean(row, 1, keepdims=True)"])
