@@ -22,10 +22,10 @@ result.save("saved")
 shell.run("models", "promote", "lora_classifier.py")
 shell.run("models", "rollout", "lora_classifier", "1")
 enrolment = shell.json("devices", "enrol", "desk")
-shell.run("device", "enrol", "--api", enrolment["api"], "--code", enrolment["code"])
+shell.run("device", "enrol", "--folder", "desk", "--api", enrolment["api"], "--code", enrolment["code"])
 Path("new").mkdir()
 shutil.copy("test.csv", "new")
-lines = shell.run("device", "run", "--task", "lora_classifier", "--input", "new", "--once").stdout.splitlines()
+lines = shell.run("device", "run", "--folder", "desk", "--task", "lora_classifier", "--input", "new", "--once").stdout.splitlines()
 
 import lora_classifier as example  # noqa: E402
 
