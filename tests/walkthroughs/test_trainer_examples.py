@@ -91,9 +91,9 @@ def test_an_example_learns_what_a_plain_loop_does(found: dict, name: str) -> Non
 @pytest.mark.timeout(3000)
 def test_the_classifier_of_two_sites_answers_sentences_as_pytorch_does(python: Path, tmp_path: Path) -> None:
     shutil.copy(ROOT / "examples/own_trainer/language/lora_classifier.py", tmp_path)
-    write_questions(tmp_path / "north/data/questions.csv", range(1, 15))
-    write_questions(tmp_path / "south/data/questions.csv", range(21, 35))
-    write_questions(tmp_path / "test.csv", range(40, 44))
+    write_questions(tmp_path / "north/data/questions.csv", range(1, 26))
+    write_questions(tmp_path / "south/data/questions.csv", range(31, 56))
+    write_questions(tmp_path / "test.csv", range(60, 64))
     script = shutil.copy(Path(__file__).with_name("with_sentences.py"), tmp_path)
     try:
         subprocess.run([python, script], cwd=tmp_path, check=True)

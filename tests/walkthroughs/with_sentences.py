@@ -25,7 +25,9 @@ enrolment = shell.json("devices", "enrol", "desk")
 shell.run("device", "enrol", "--folder", "desk", "--api", enrolment["api"], "--code", enrolment["code"])
 Path("new").mkdir()
 shutil.copy("test.csv", "new")
-lines = shell.run("device", "run", "--folder", "desk", "--task", "lora_classifier", "--input", "new", "--once").stdout.splitlines()
+lines = shell.run(
+    "device", "run", "--folder", "desk", "--task", "lora_classifier", "--input", "new", "--once"
+).stdout.splitlines()
 
 import lora_classifier as example  # noqa: E402
 
