@@ -33,6 +33,7 @@ EXTRAS = {
     "edgetrain.inputs.tables.table_logs": {"tasks"},
     "edgetrain.common.text": {"tasks"},
     "edgetrain.tasks": {"tasks"},
+    "edgetrain.tasks.files.text_input": set(),
     "lambdas": {"local"},
     "localcloud": {"local"},
     "stacks": {"deploy"},
@@ -42,6 +43,8 @@ EXTRAS = {
 BROUGHT = {"botocore", "keras", "pydantic_core"}
 #: A table with a log is refused with the name of its library, which the user then installs.
 ON_REQUEST = {("edgetrain.inputs.tables.table_logs", name) for name in ("deltalake", "hudi", "pyiceberg")}
+#: So is a trainer's tokenizer that only Transformers can load.
+ON_REQUEST |= {("edgetrain.tasks.files.text_input", "transformers")}
 #: The core installation.
 CORE = set((ROOT / "requirements" / "device.in").read_text().split())
 
