@@ -17,9 +17,11 @@ import numpy as np
 import pandas as pd
 from huggingface_hub import constants
 
+import edgetrain
 from benchmarks.speed.commands import ONE_THREAD, measure
 from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
+from edgetrain.common.usage_reports import disable_usage_reports
 from edgetrain.contracts import TaskSpec
 from edgetrain.models.runtime.features import compute_features
 from edgetrain.tables import Columns
@@ -58,7 +60,9 @@ def simulate(folder: Path, name: str, *options: str) -> tuple[float, float]:
     command += ["--public-test", "test.csv", "--text-column", "text", "--clients", str(CLIENTS), *options]
     caches = {"XDG_CACHE_HOME": str(folder / f"{name}-cache"), "HF_HUB_CACHE": constants.HF_HUB_CACHE}
     seconds, _ = measure(command, folder, caches)
-    return read_accuracy(folder / name), seconds
+    test = pd.read_csv(folder / "test.csv", dtype=str, keep_default_na=False)
+    answers = edgetrain.predict(folder / name, test[["text"]])
+    return float((test["label"] == np.array(answers.labels)).mean()), seconds
 
 
 def encode(model: Path, rows: pd.DataFrame) -> tuple[np.ndarray, float]:
@@ -101,6 +105,7 @@ def main() -> None:
     parser.add_argument("--sets", nargs="+", choices=SETS, default=SETS, metavar="NAME")
     add_write_option(parser, "benchmarks/README.md")
     given = parser.parse_args()
+    disable_usage_reports()
     scores = ("default", "script", HASHING, MULTILINGUAL.name)
     table = Table("sentences", "set", "rows", "test rows", *scores, "cosine", "encoding", "command", order=SETS)
     for name in given.sets:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-import onnxruntime
+import onnxruntime  # noqa: TID251 (the benchmark has turned its telemetry off)
 import pandas as pd
 from huggingface_hub import hf_hub_download
 from sklearn.linear_model import LogisticRegression

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     import keras
 
     from edgetrain.inputs import Windows
-    from edgetrain.tables import Columns, Tokenizer
+    from edgetrain.inputs.tables.columns import Columns
+    from edgetrain.inputs.tables.tokens import Tokenizer
 
 #: The constants below belong to `letters`. This is the height and width of its images, in pixels.
 SIDE: Final = 28
@@ -222,7 +223,7 @@ def tokenizer(name: str = "minilm", *, length: int | None = None) -> "Tokenizer"
         TaskInvalid: there is no such encoder.
         PackageMissing: the file cannot be downloaded, or has other bytes than the published one.
     """
-    from edgetrain.tables import Tokenizer
+    from edgetrain.inputs.tables.tokens import Tokenizer
     from edgetrain.tasks.pretrained.table import BACKBONES
 
     files = {backbone.name: backbone.tokenizer for backbone in BACKBONES.values() if backbone.tokenizer}

@@ -331,7 +331,7 @@ class Columns:
             with_rare=with_rare,
             sources=document.get(SOURCE_COLUMN),
             quick_draws=document.get(QUICK_DRAWS, False),
-            tokenizer=Tokenizer.of_json(document),
+            tokenizer=Tokenizer.from_json(document),
         )
 
     def to_json(self) -> dict[str, Any]:

@@ -56,7 +56,7 @@ class Tokenizer:
         return hashlib.sha256(self.file.encode()).hexdigest()
 
     @classmethod
-    def of_json(cls, document: Mapping[str, Any]) -> Self | None:
+    def from_json(cls, document: Mapping[str, Any]) -> Self | None:
         """Return the tokenizer in the stored form of columns, if they have one.
 
         Args:
