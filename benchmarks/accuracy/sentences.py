@@ -62,7 +62,7 @@ def simulate(folder: Path, name: str, *options: str) -> tuple[float, float]:
     seconds, _ = measure(command, folder, caches)
     test = pd.read_csv(folder / "test.csv", dtype=str, keep_default_na=False)
     answers = edgetrain.predict(folder / name, test[["text"]])
-    return float((test["label"] == np.array(answers.labels)).mean()), seconds
+    return float((test["label"] == np.array(answers.classes)).mean()), seconds
 
 
 def encode(model: Path, rows: pd.DataFrame) -> tuple[np.ndarray, float]:

@@ -70,7 +70,7 @@ class Tokens:
 
 def as_inputs(spec: TaskSpec, x: Array) -> Array | Tokens:
     """Return a copy of examples as a trainer's functions get them: as float32, or with `text_input` as tokens."""
-    tokenizer = Tokenizer.of_json(spec.input_spec.columns or {})
+    tokenizer = Tokenizer.from_json(spec.input_spec.columns or {})
     return np.array(x, np.float32) if tokenizer is None else Tokens.of_examples(x[:], read_pad_id(tokenizer))
 
 

@@ -113,7 +113,7 @@ def _make_up_examples(files: Mapping[str, bytes], spec: TaskSpec) -> Array:
 
     A model for text gets the tokens of sentences.
     """
-    if (tokenizer := Tokenizer.of_json(spec.input_spec.columns or {})) is not None:
+    if (tokenizer := Tokenizer.from_json(spec.input_spec.columns or {})) is not None:
         return np.resize(tokenizer.encode(SENTENCES), (EXAMPLES, tokenizer.length))
     numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
     return np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])

@@ -72,7 +72,7 @@ def make_served_files(
     own_columns = text_input.to_json() if text_input is not None and spec.reads_own_data else None
     if own_columns is not None:
         spec = spec.with_input(columns=own_columns)
-    tokenizer = Tokenizer.of_json(spec.input_spec.columns or {})
+    tokenizer = Tokenizer.from_json(spec.input_spec.columns or {})
     text = None if tokenizer is None else TextInput(pad_id=read_pad_id(tokenizer), columns=own_columns)
     model: OnnxModel
     if spec.kind == "detection":

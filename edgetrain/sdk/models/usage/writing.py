@@ -94,7 +94,7 @@ def _write_tokenizer(model: StagedModel) -> None:
     """Write the tokenizer of a model's columns, if they have one. A pretrained one comes with its licence."""
     onnx = _read_onnx_spec(model)
     spec = model.spec if onnx is None else add_served_columns(model.spec, onnx)
-    tokenizer = Tokenizer.of_json(spec.input_spec.columns or {})
+    tokenizer = Tokenizer.from_json(spec.input_spec.columns or {})
     if tokenizer is None:
         return
     write_files(model.folder, {keys.TOKENIZER_FILE: tokenizer.describe_for_library().encode()})
