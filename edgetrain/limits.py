@@ -381,6 +381,9 @@ MAX_TERM: Final = 2**42
 MAX_LINEAR_FEATURES: Final = 8192
 MAX_LINEAR_OUTPUTS: Final = 1000
 MAX_SOLVED_FEATURES: Final = 1664
+#: The most features of a layer that is refined, and the most of them whose covariances clients sum.
+MAX_REFINED_FEATURES: Final = 2**15
+MAX_WHITENED_FEATURES: Final = 512
 #: The inputs that a learner gets at once, and what a process keeps for it between rounds.
 LEARNER_BATCH_BYTES: Final = 32 * MIB
 LEARNER_CACHE_BYTES: Final = 256 * MIB

@@ -88,7 +88,7 @@ class Regression(LearnerSettings):
 
 
 class Linear(LearnerSettings):
-    """Solve the last layer of the task's `model` in one round. All other layers have to be frozen."""
+    """Compute the last layer of the task's `model` from sums. All other layers have to be frozen."""
 
     name: ClassVar[str] = "linear"
 
@@ -101,6 +101,10 @@ class Linear(LearnerSettings):
     is_series: bool | None = optional(
         "Whether examples come from long recordings, so that even separate ones resemble each other. "
         "By default for logs and sound."
+    )
+    refine: bool | None = optional(
+        "Whether further rounds turn the first one's layer into a penalised logistic regression, or for numbers into "
+        "a ridge regression on all features. By default the task's input and size decide."
     )
 
 
@@ -152,6 +156,11 @@ class LearnerSpec(Contract):
     def is_regression(self) -> bool:
         """Return whether it is a `Regression`, whose run ends when it has converged, and publishes its last round."""
         return self.name == Regression.name
+
+    @property
+    def is_refined(self) -> bool:
+        """Return whether it is a `Linear` that takes several rounds, and whose run ends when it has converged."""
+        return self.name == Linear.name and bool(self.settings.get("refine"))
 
     @property
     def max_examples(self) -> int:

@@ -211,9 +211,14 @@ class RunRecord(Contract):
         return self.learner is not None and self.learner.is_regression
 
     @property
+    def may_converge(self) -> bool:
+        """Return whether the run ends when its learner has converged: a regression, or a refined layer."""
+        return self.learner is not None and (self.learner.is_regression or self.learner.is_refined)
+
+    @property
     def may_end_early(self) -> bool:
-        """Return whether its input, or the convergence of a regression, can end the run before its last round."""
-        return self.input.may_end_early or self.is_regression
+        """Return whether its input, or convergence, can end the run before its last round."""
+        return self.input.may_end_early or self.may_converge
 
     @property
     def is_reported(self) -> bool:

@@ -169,7 +169,7 @@ class EvaluatedRound(Contract):
     best: BestRound | None = optional("With `keep` `best`: the best round until this one.")
     decline: Decline | None = optional("If the run ends here, and goes back to an earlier round.")
     has_converged: bool = Field(
-        default=False, exclude_if=lambda has: not has, description="Whether a regression needs no further round."
+        default=False, exclude_if=lambda has: not has, description="Whether the learner needs no further round."
     )
     coefficients: Coefficients | None = optional("Of a regression, if the round may be the published one.")
     importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")

@@ -7,7 +7,7 @@ clients are held out, and do not train.
 *Recordings* are sounds and sensor logs. An import calls `choose_default_test` on its source of data
 (`sdk/data/client_data.py`). The terms:
 
-- A task *solves* its last layer if its learner is `Linear`, which computes that layer from sums over the examples.
+- A task *solves* its last layer if its learner is `Linear` without `refine`, which computes it from one round's sums.
 - The *verdict* is a run's statement of how good its model is.
 - `HoldOut` has the settings by which examples are chosen for the test set. It `is_apart` in a task for private runs,
   where one client's data must not influence which examples or clients are tested.
@@ -92,7 +92,13 @@ class RecordingSource(ClientSource):
         if settings is None or not settings.tests_new_clients or len(classes := self.list_classes()) < MIN_CLIENTS:
             return
         # In a task for private runs, no client's labels may decide the test, and noise rules out folds.
-        if isinstance(self._task.learner, Linear) and not hold_out.is_apart and _suit_folds(classes, earlier):
+        learner = self._task.learner
+        if (
+            isinstance(learner, Linear)
+            and not learner.refine
+            and not hold_out.is_apart
+            and _suit_folds(classes, earlier)
+        ):
             self.has_client_folds = True
             self.test_reason = (
                 "All clients train, and a run tests each by a model without it, for a verdict on new clients"

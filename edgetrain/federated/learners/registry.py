@@ -5,21 +5,22 @@ of `sums` integers, to each of which one example adds at most `max_term`. A *sta
 has its own model; the other kind solves a layer of the task's network. `TaskSpec` is the content of `task.json`.
 """
 
-from typing import Final
+from collections.abc import Callable, Mapping
+from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings, LearnerSpec, Linear, Regression, Trees
 from edgetrain.errors import ProgramInvalid, TaskInvalid
 from edgetrain.federated.learners.base import Learner, StandaloneLearner
-from edgetrain.federated.learners.linear.learner import LinearLearner
+from edgetrain.federated.learners.linear.refining import make_linear_learner
 from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.trees.learner import TreesLearner
 
 #: By the `name` of their settings.
-LEARNERS: Final[dict[str, type[Learner]]] = {
+LEARNERS: Final[dict[str, Callable[[TaskSpec, Mapping[str, Any]], Learner]]] = {
     Trees.name: TreesLearner,
-    Linear.name: LinearLearner,
+    Linear.name: make_linear_learner,
     Regression.name: RegressionLearner,
 }
 

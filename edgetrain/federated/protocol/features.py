@@ -59,6 +59,8 @@ LEARNER: Final = "learner_"
 #: The learner is `Trees` with this `version`.
 TREES_2: Final = "trees_2"
 TREES_3: Final = "trees_3"
+#: The learner is `Linear`, and takes several rounds.
+REFINED_LINEAR: Final = "refined_linear"
 #: Prefix of the feature for a kind of input, by its name. The *baseline* kinds, which every client reads, need none.
 #: The exception is a trainer that declares its kind, because clients execute its file.
 INPUT: Final = "input_"
@@ -108,6 +110,7 @@ FEATURES: Final = frozenset(
         TRAINER_2,
         TREES_2,
         TREES_3,
+        REFINED_LINEAR,
         DICE,
         TEXT_COLUMNS,
         SHAPED_NUMBERS,
@@ -199,6 +202,8 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
         # A learner's settings have `version` only if it is not the first.
         if terms.learner.name == Trees.name and terms.learner.settings["version"] != 1:
             choices.add(TREES_2 if terms.learner.settings["version"] == 2 else TREES_3)
+        if terms.learner.is_refined:
+            choices.add(REFINED_LINEAR)
     # The row of a round for devices has the terms, and also the features of its program (`list_program_features`).
     if isinstance(terms, OpenRound):
         choices |= set(terms.program_features)

@@ -94,12 +94,13 @@ def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
 
 
 def check_unconverged(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
-    """Raise `InvalidRunInput` if a regression that has succeeded is given more rounds after it has converged."""
-    if not run.is_regression or row.status != "SUCCEEDED":
+    """Raise `InvalidRunInput` if a run that has succeeded is given more rounds after its learner has converged."""
+    if not run.may_converge or row.status != "SUCCEEDED":
         return
     if read_record(runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound).has_converged:
+        model = "regression" if run.is_regression else "layer"
         raise InvalidRunInput(
-            f"rounds: the regression of run {run.run_id!r} has converged in round {row.rounds_done}, "
+            f"rounds: the {model} of run {run.run_id!r} has converged in round {row.rounds_done}, "
             "so it takes no more rounds: start a new run for new data"
         )
 

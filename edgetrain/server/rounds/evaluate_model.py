@@ -54,6 +54,8 @@ from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.learners.base import Step
+from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.bounds import list_local_statistics
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.strategies.client_sides import create_client_side
@@ -393,9 +395,8 @@ def _evaluate_round(
         )
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id, run.thresholds)
-    model = drop_auxiliary_tensors(
-        weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
-    )
+    stored = weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
+    model = drop_auxiliary_tensors(stored)
     clients = _evaluate_on_clients(stores, sessions, program, run, index, model, number)
     # The branches are the sources of metrics that the module's docstring lists. Without test examples there are none.
     statistics = None
@@ -440,6 +441,8 @@ def _evaluate_round(
     min_score, doubt_score = thresholds or (None, None)
     table = tabulate_coefficients(program.spec, model)
     is_converged = table is not None and table.status != "unfinished"
+    if run.learner is not None and run.learner.is_refined:
+        is_converged = create_learner(program.spec).has_finished(stored, Step(number, run.input.seed))
     # Reports take the table from here, because their functions may not read weights.
     has_table = is_converged or number >= run.input.rounds or run.input.may_end_early
     evaluated_at = clock()

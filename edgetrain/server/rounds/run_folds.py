@@ -101,7 +101,7 @@ def _measure_folds(
     check_time: Callable[[], None],
 ) -> AnswerResults:
     """Read each client that has trained in its own session, and return the folds' results. Raises `_NoFolds`."""
-    if run.method != Linear.name or not isinstance(program, TrainingProgram):
+    if run.method != Linear.name or run.may_converge or not isinstance(program, TrainingProgram):
         raise _NoFolds("its model is not solved in one round")
     if run.input.devices or run.input.sites:
         raise _NoFolds("devices and sites keep their examples")

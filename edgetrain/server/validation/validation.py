@@ -54,7 +54,9 @@ def check_task_for_patience(
     if wanted.patience is None:
         return
     if learner is not None and learner.name == Linear.name:
-        raise InvalidRunInput("patience: expected none, because the learner linear has its result after one round")
+        raise InvalidRunInput(
+            "patience: expected none, because the learner linear ends by itself when it has its result"
+        )
     if is_measured_by_clients:
         raise InvalidRunInput(f"patience: expected none, because {ONLY_CLIENTS_MEASURE}; a target can stop such a run")
 

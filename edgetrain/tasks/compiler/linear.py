@@ -9,6 +9,7 @@ found behind the layer: a scale and an offset, or the arithmetic of a forecast.
 """
 
 import sys
+from collections.abc import Mapping
 from typing import Any, Final, cast
 
 import numpy as np
@@ -20,7 +21,8 @@ from edgetrain.errors import TaskInvalid
 from edgetrain.federated.learners.linear.relative import REFERENCES, compute_forecast
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.inputs.base import InputSettings
-from edgetrain.inputs.declarations import find_settings
+from edgetrain.inputs.declarations import find_kind, find_settings
+from edgetrain.inputs.tables.spec import TABLES
 from edgetrain.tasks.base import OF_THE_TASK, Task
 from edgetrain.tasks.files.model_file import GENERATED, ShortTask
 from edgetrain.tasks.kinds import CLASSES, OWN
@@ -46,12 +48,21 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     settings = complete_settings(cast("Linear", task.learner), find_settings(spec))
     if is_relative := _gives_relative_forecast(spec, head):
         settings = RescaledLinear(**dict(settings), is_relative=True)
+    elif settings.refine is None:
+        settings = settings.model_copy(update={"refine": _gains_from_refining(spec, settings)})
+    # A layer of one round is stored without this setting, so that clients without the feature can read it.
+    settings = settings.model_copy(update={"refine": settings.refine or None})
     # This raises if the learner does not suit the task. It is repeated below if the head rescales its output.
     solved = add_learner(spec, settings)
     remarks = []
-    unused = _list_gradient_settings(task)
+    is_generated = GENERATED in (sys.modules[type(task).__module__].__doc__ or "")
+    # A refined layer takes the rounds that the user has written, and otherwise the learner's.
+    fixed: dict[str, object] = dict(ONE_ROUND)
+    if settings.refine:
+        fixed["rounds"] = None if is_generated or task.run_defaults is None else task.run_defaults.rounds
+    unused = _list_gradient_settings(task, fixed)
     # In a file that Edgetrain has generated, the user did not write these settings, so they get only a remark.
-    if unused and GENERATED in (sys.modules[type(task).__module__].__doc__ or ""):
+    if unused and is_generated:
         remarks.append(
             f"Linear takes no training steps: the generated {', '.join(unused)} are not used, and can be removed"
         )
@@ -69,11 +80,11 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
         )
     if spec.loss == OWN:
         remarks.append("the task's loss is only measured: Linear does not minimise it")
-    if spec.seen.size > limits.MAX_SOLVED_FEATURES:
+    if spec.seen.size > limits.MAX_SOLVED_FEATURES and not settings.refine:
         remarks.append(f"Linear projects the {spec.seen.size:,} features to {limits.MAX_SOLVED_FEATURES:,}")
     if not is_relative and (rescaled := _measure_rescaling(spec, head)) != RescaledLinear():
         solved = add_learner(spec, rescaled.model_copy(update=dict(settings)))
-    defaults = spec.run_defaults and spec.run_defaults.model_copy(update=ONE_ROUND)
+    defaults = spec.run_defaults and spec.run_defaults.model_copy(update=fixed)
     return solved.model_copy(update={"run_defaults": defaults}), remarks
 
 
@@ -85,13 +96,28 @@ def complete_settings(given: Linear, input_kind: InputSettings | None) -> Linear
     return implied.model_copy(update=given.model_dump(exclude_none=True))
 
 
-def _list_gradient_settings(task: Task) -> list[str]:
+def _gains_from_refining(spec: TaskSpec, settings: Linear) -> bool:
+    """Return whether further rounds make a layer better on such a task (docs/adr/0074)."""
+    features = spec.seen.size
+    # Held-out examples would have near copies among the others.
+    if settings.is_series or (settings.repeats or 1) > 1:
+        return False
+    # An update has four sums for each weight, and some more.
+    if 5 * features * len(spec.labels) > limits.MAX_SUMS:
+        return False
+    has_table = find_kind(spec) is TABLES
+    if spec.kind == "regression":  # one round is exact, unless it folds
+        return has_table and features > limits.MAX_SOLVED_FEATURES
+    return has_table or features <= limits.MAX_WHITENED_FEATURES
+
+
+def _list_gradient_settings(task: Task, fixed: Mapping[str, object]) -> list[str]:
     """Return the names of the task's settings that only gradient descent would use, formatted for a message."""
     # A `ShortTask` records in `origins` where each setting comes from, and only its own `client` counts.
     is_short = isinstance(task, ShortTask)
     has_client = task.origins.get("client") == OF_THE_TASK if is_short else bool(task.client.model_fields_set)
     run_settings = [
-        f"`run_defaults.{name}`" for name, value in task.run_defaults or () if value != ONE_ROUND.get(name, value)
+        f"`run_defaults.{name}`" for name, value in task.run_defaults or () if value != fixed.get(name, value)
     ]
     unused = ["`client`"] if has_client else []
     unused += run_settings

@@ -14,7 +14,7 @@ factor's digits can show. It is unrelated to the argument `step`, which has the 
 
 from collections.abc import Mapping
 from itertools import accumulate
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
@@ -44,6 +44,23 @@ ROWS_AT_ONCE: Final = 2048
 CONSTANT: Final = 1e-13
 
 
+class Statistics(NamedTuple):
+    """The weighted moments of a round's examples."""
+
+    #: The total weight, and the effective number of examples.
+    weight: float
+    examples: float
+    #: The numbers of the features that vary.
+    used: Array
+    #: The features' means [width, 1], and their covariances with each other and with the targets.
+    centre: Float64
+    covariance: Float64
+    cross: Float64
+    #: Of the targets.
+    means: Float64
+    variances: Float64
+
+
 class LinearLearner(Learner):
     """Solves the kernel and the bias of a last Dense layer.
 
@@ -62,19 +79,21 @@ class LinearLearner(Learner):
         # A forecast's features end with some reference values, which the layer does not get (`relative.py`).
         features = spec.seen.size - REFERENCES if self._settings.is_relative else spec.seen.size
         targets = len(spec.labels)
-        _check_task(spec, features)
-        self._width = width = min(features, limits.MAX_SOLVED_FEATURES)
+        # A layer that is refined has this learner only for some of its features (`refining.py`).
+        refine = self._settings.refine
+        _check_task(spec, features, limits.MAX_REFINED_FEATURES if refine else limits.MAX_LINEAR_FEATURES)
+        self.width = width = min(features, limits.MAX_WHITENED_FEATURES if refine else limits.MAX_SOLVED_FEATURES)
         # The signs for folding are the same in every run, so that all clients and the server agree on them.
         self._signs = np.where(draw_uniform(Step(0, 0), "signs", features) < 1 / 2, -1.0, 1.0)
-        self._digits = LONG if width <= MAX_LONG_FEATURES else SHORT
+        self.digits = LONG if width <= MAX_LONG_FEATURES else SHORT
         #: An update has three parts, each of the shape [limbs, sums]. With an example's weight w, features x and
         #: targets t, they are the sums over the examples of:
         #: 1. w x_i x_j, for the lower triangle;
         #: 2. w x_i and w x_i t_k, as [width, 1 + targets];
         #: 3. w and w t_k, followed by w² and w t_k².
         self._shapes = (
-            (self._digits, width * (width + 1) // 2),
-            ((self._digits + LONG) // 2, width * (1 + targets)),
+            (self.digits, width * (width + 1) // 2),
+            ((self.digits + LONG) // 2, width * (1 + targets)),
             (LONG, 2 * (1 + targets)),
         )
         # `_ends` gets the ends of the first two parts, and `sums` that of the third, which is the total length.
@@ -95,9 +114,9 @@ class LinearLearner(Learner):
             DataInvalid: the weights, the features or the labels do not fit the range of their digits.
         """
         sums = np.zeros(self.sums, np.int64)
-        lower = np.tri(self._width, dtype=bool)  # the products of features are symmetric, so only half are sent
+        lower = np.tri(self.width, dtype=bool)  # the products of features are symmetric, so only half are sent
         of_features, of_both, of_labels = self._split_parts(sums)
-        weights = self._find_sample_weights(batch)[:, None]
+        weights = self.find_sample_weights(batch)[:, None]
         inputs = batch.x.reshape(len(weights), -1)
         outputs: Array = batch.y.reshape(len(weights), -1)
         if self._settings.is_relative:
@@ -106,7 +125,7 @@ class LinearLearner(Learner):
             weights = weights * has_target
         features = self._fold(inputs[:, : len(self._signs)]) * np.sqrt(weights)
         _check_range(weights, LONG, "sample weights", "bring them closer to 1")
-        _check_range(features, self._digits, "features", "put a Rescaling or a Normalization before the last layer")
+        check_features(features, self.digits)
         _check_range(outputs * np.sqrt(weights), LONG, "labels", "give them another unit")
         for first in range(0, len(weights), ROWS_AT_ONCE):
             rows = slice(first, first + ROWS_AT_ONCE)
@@ -116,7 +135,7 @@ class LinearLearner(Learner):
             targets = roots * (labels == np.arange(len(self._spec.labels)) if is_class else labels)
             # Each is a list of digits. `x` is [rows, width], and `y` and `squared` are [rows, 1 + targets]. The first
             # column of `y` is the constant 1 times the root of the weight, so products with it are weighted sums.
-            x = split_digits(features[rows], self._digits)
+            x = split_digits(features[rows], self.digits)
             y = split_digits(np.hstack([roots, targets]), LONG)
             squared = split_digits(np.hstack([weights[rows], targets]), LONG)
             # These are views, so `add_products` adds into `sums`. Each lambda multiplies one digit of each factor, and
@@ -128,7 +147,7 @@ class LinearLearner(Learner):
             add_products(squares, squared, squared, lambda one, other: (one * other).sum(0))
         return BatchSums(sums)
 
-    def _find_sample_weights(self, batch: Batch) -> Float64:
+    def find_sample_weights(self, batch: Batch) -> Float64:
         """Return the examples' weights, divided by the weights of their classes.
 
         `batch.weights` includes both. The classes' weights must not affect the regression: `_solve` applies them to the
@@ -142,10 +161,10 @@ class LinearLearner(Learner):
         return np.asarray(batch.weights / np.where(of_classes > 0, of_classes, 1), np.float64)
 
     def _fold(self, x: Array) -> Float64:
-        """Return the features reduced to `_width`: feature i is added, with its sign, to column i modulo the width."""
-        folded = np.zeros((len(x), self._width))
-        for first in range(0, x.shape[1], self._width):
-            part = x[:, first : first + self._width] * self._signs[first : first + self._width]
+        """Return the features reduced to `width`: feature i is added, with its sign, to column i modulo the width."""
+        folded = np.zeros((len(x), self.width))
+        for first in range(0, x.shape[1], self.width):
+            part = x[:, first : first + self.width] * self._signs[first : first + self.width]
             folded[:, : part.shape[1]] += part
         return folded
 
@@ -154,16 +173,14 @@ class LinearLearner(Learner):
 
         The model is unchanged if the examples' total weight is not positive.
         """
-        of_features, of_both, of_labels = map(read_sums, self._split_parts(total))
-        # The first of the labels' sums is the total weight of all examples.
-        if (weight := of_labels[0]) <= 0:
-            return dict(model)
         # A faulty client can send sums that no examples would give. The model must still be finite, so NumPy's warnings
         # are silenced here, and `nan_to_num` cleans the result below.
         with np.errstate(all="ignore"):
-            kernel, bias = self._solve(of_features / weight, of_both / weight, of_labels / weight, weight)
+            if (statistics := self._read_folded(total)) is None:
+                return dict(model)
+            kernel, bias = self._solve(statistics)
             # Undo the folding: each feature gets the weights of its column, with its own sign.
-            kernel = kernel[np.arange(len(self._signs)) % self._width] * self._signs[:, None]
+            kernel = kernel[np.arange(len(self._signs)) % self.width] * self._signs[:, None]
             if self._spec.weights[1].size < len(bias):  # one logit for two classes
                 kernel = np.diff(kernel)
                 bias = np.diff(bias)
@@ -171,31 +188,47 @@ class LinearLearner(Learner):
             layer = kernel / self._settings.scale, (bias - self._settings.offset) / self._settings.scale
         return {one.name: to_float32(np.nan_to_num(new)) for one, new in zip(self._spec.weights, layer, strict=True)}
 
-    def _solve(
-        self, of_features: Float64, of_both: Float64, of_labels: Float64, weight: float
-    ) -> tuple[Float64, Float64]:
-        """Return the kernel [width, targets] for folded features, and the bias [targets].
+    def read_statistics(self, total: Int64) -> Statistics | None:
+        """Return what a total shows of at most `width` features, or None if its weight is not positive."""
+        if (folded := self._read_folded(total)) is None:
+            return None
+        signs = self._signs[: self.width, None]
+        covariance = folded.covariance * signs * signs.T
+        return folded._replace(centre=folded.centre * signs, covariance=covariance, cross=folded.cross * signs)
 
-        The three arrays are the parts of `_shapes`, divided by the total `weight`, and so are weighted means.
-        """
-        products = np.zeros((self._width, self._width))
-        lower = np.tri(self._width, dtype=bool)
-        products[lower] = products.T[lower] = of_features
-        # `centre` is [width, 1], the features' means, and `cross` is [width, targets].
-        centre, cross = np.hsplit(of_both.reshape(self._width, -1), [1])
-        _, squared_weight = of_labels.reshape(2, -1)[:, 0]
-        means, squares = of_labels.reshape(2, -1)[:, 1:]
+    def _read_folded(self, total: Int64) -> Statistics | None:
+        """Return what a total shows of the folded features, or None if its weight is not positive."""
+        of_features, of_both, of_labels = map(read_sums, self._split_parts(total))
+        # The first of the labels' sums is the total weight of all examples.
+        if (weight := of_labels[0]) <= 0:
+            return None
+        products = np.zeros((self.width, self.width))
+        lower = np.tri(self.width, dtype=bool)
+        products[lower] = products.T[lower] = of_features / weight
+        centre, cross = np.hsplit(of_both.reshape(self.width, -1) / weight, [1])
+        _, squared_weight = of_labels.reshape(2, -1)[:, 0] / weight
+        means, squares = of_labels.reshape(2, -1)[:, 1:] / weight
         # Kish's effective sample size is (sum of w)² / sum of w². `squared_weight` is already divided by the sum of w.
         examples = max(1.0, weight / squared_weight)
         covariance = products - centre * centre.T
-        cross = cross - centre * means
+        used = self.find_varying(products.diagonal(), covariance.diagonal(), examples, weight)
+        moments = centre, covariance, cross - centre * means, means, squares - means * means
+        return Statistics(weight, examples, np.flatnonzero(used), *moments)
+
+    def find_varying(self, squares: Float64, variances: Float64, examples: float, weight: float) -> Array:
+        """Return which variances exceed the rounding errors of float64 and of the fixed-point step."""
+        return np.asarray(variances > CONSTANT * squares + np.square(compute_range(self.digits)[0]) * examples / weight)
+
+    def choose_priors(self, shares: Float64) -> Float64:
+        """Return the class frequencies that the probabilities assume, up to a common factor."""
+        return np.ones(len(shares)) if self._spec.class_weight == "balanced" else shares * self._class_weights
+
+    def _solve(self, statistics: Statistics) -> tuple[Float64, Float64]:
+        """Return the kernel [width, targets] for folded features, and the bias [targets]."""
+        _, examples, used, centre, covariance, cross, means, variances = statistics
         kind = self._spec.kind
-        # Features whose variance is within the rounding errors of float64 or of the fixed-point step are left out, and
-        # get the weight 0.
-        rounding = CONSTANT * products.diagonal() + np.square(compute_range(self._digits)[0]) * examples / weight
-        used = np.flatnonzero(covariance.diagonal() > rounding)
+        # Features that do not vary are left out, and get the weight 0.
         covariance = covariance[np.ix_(used, used)]
-        variances = squares - means * means
         # `repeats` examples are made from the same data, as overlapping windows are, and so count as one.
         independent = max(1.0, examples / (self._settings.repeats or 1))
         # Examples from long recordings resemble their neighbours, so `calibrate` then lowers the confidence.
@@ -208,8 +241,7 @@ class LinearLearner(Learner):
         bias = means
         if kind == "classification":
             # The means of one-hot targets are the classes' shares of the examples.
-            priors = np.ones(len(means)) if self._spec.class_weight == "balanced" else means * self._class_weights
-            solved, bias = calibrate(ridge, means, priors, is_series=is_series)
+            solved, bias = calibrate(ridge, means, self.choose_priors(means), is_series=is_series)
         elif kind == "multilabel":
             # Each label is calibrated as a task of two classes. The difference of their logits is the label's logit.
             pairs = np.stack([1 - means, means], 1)
@@ -228,7 +260,7 @@ class LinearLearner(Learner):
         return kernel, bias - multiply(centre, kernel)[0]
 
 
-def _check_task(spec: TaskSpec, features: int) -> None:
+def _check_task(spec: TaskSpec, features: int, max_features: int) -> None:
     """Raise `TaskInvalid` unless the model trains only a last Dense layer with a bias, of a size that can be solved."""
     start = f"task {spec.task!r}: Linear"
     shapes = [one.shape for one in spec.weights]
@@ -245,12 +277,17 @@ def _check_task(spec: TaskSpec, features: int) -> None:
             f"{start} solves a last Dense layer with a bias, and the model trains {trained} on inputs of the shape "
             f"{[*spec.seen.shape]}: set trainable=False on all other layers and remove random ones, or remove `learner`"
         )
-    if features > limits.MAX_LINEAR_FEATURES or len(spec.labels) > limits.MAX_LINEAR_OUTPUTS:
+    if features > max_features or len(spec.labels) > limits.MAX_LINEAR_OUTPUTS:
         raise TaskInvalid(
-            f"{start} takes at most {limits.MAX_LINEAR_FEATURES:,} features and {limits.MAX_LINEAR_OUTPUTS:,} outputs, "
+            f"{start} takes at most {max_features:,} features and {limits.MAX_LINEAR_OUTPUTS:,} outputs, "
             f"and the last layer has {features:,} and {len(spec.labels):,}: make it smaller, as by pooling before it, "
             "or remove `learner`"
         )
+
+
+def check_features(values: Array, digits: int) -> None:
+    """Raise `DataInvalid` for features that do not fit this many digits."""
+    _check_range(values, digits, "features", "put a Rescaling or a Normalization before the last layer")
 
 
 def _check_range(values: Array, digits: int, name: str, remedy: str) -> None:

@@ -165,7 +165,7 @@ def test_patience_is_refused_if_nothing_can_judge_it(federation):
     with pytest.raises(InvalidRunInput, match="patience"):
         federation.start(patience=0)
     wanted = RunInput(task="toy", patience=2)
-    with pytest.raises(InvalidRunInput, match="after one round"):
+    with pytest.raises(InvalidRunInput, match="ends by itself"):
         check_task_for_patience(wanted, learner=Linear(), is_measured_by_clients=False)
     with pytest.raises(InvalidRunInput, match="only clients measure"):
         check_task_for_patience(wanted, learner=None, is_measured_by_clients=True)
