@@ -54,9 +54,9 @@ from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.bounds import list_local_statistics
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.registry import create_learner
-from edgetrain.federated.bounds import list_local_statistics
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.detection.baselines import constant_metrics

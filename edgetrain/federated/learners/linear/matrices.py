@@ -22,10 +22,10 @@ MAX_LISTED_SHARE: Final = 1 / 48
 class DigitMatrix(NamedTuple):
     """One digit of all features, [rows, features]."""
 
-    #: The numbers of the columns that `block` has in full.
-    full: Array
+    #: The numbers of the features whose digit is not always 0. `block` has the first of them in full.
+    used: Array
     block: Array
-    #: The other entries that are not 0, in the order of their rows.
+    #: The entries of the others, in the order of their rows. A column is a position in `used`.
     rows: Array
     columns: Array
     values: Array
@@ -33,8 +33,8 @@ class DigitMatrix(NamedTuple):
     order: Array
 
     def multiply(self, factor: Float64) -> Float64:
-        """Return [rows, outputs], for whole numbers [features, outputs]."""
-        product: Float64 = self.block @ factor[self.full]
+        """Return [rows, outputs], for whole numbers [used features, outputs]."""
+        product: Float64 = self.block @ factor[: self.block.shape[1]]
         _add_entries(product, self.rows, self.values, factor[self.columns])
         return product
 
@@ -42,9 +42,9 @@ class DigitMatrix(NamedTuple):
         """Add the transpose's product with whole numbers [rows, outputs] to `sums`, [features, outputs]."""
         for first in range(0, len(factor), ROWS_AT_ONCE):
             rows = slice(first, first + ROWS_AT_ONCE)
-            sums[self.full] += (self.block[rows].T @ factor[rows]).astype(np.int64)
+            sums[self.used[: self.block.shape[1]]] += (self.block[rows].T @ factor[rows]).astype(np.int64)
         listed = factor.astype(np.int64)[self.rows[self.order]]
-        _add_entries(sums, self.columns[self.order], self.values[self.order].astype(np.int64), listed)
+        _add_entries(sums, self.used[self.columns[self.order]], self.values[self.order].astype(np.int64), listed)
 
 
 def _add_entries(total: Array, places: Array, values: Array, factors: Array) -> None:
@@ -60,31 +60,31 @@ def split_features(x: Array, count: int) -> list[DigitMatrix]:
     active = np.flatnonzero(x.any(0))
     matrices = []
     for digit in split_digits(x[:, active].astype(np.float64), count):
-        is_set = digit != 0
-        is_full = is_set.mean(0) > MAX_LISTED_SHARE
-        rows, columns = np.nonzero(is_set & ~is_full)
+        shares = (digit != 0).mean(0)
+        full = np.flatnonzero(shares > MAX_LISTED_SHARE)
+        rest = np.flatnonzero((shares > 0) & (shares <= MAX_LISTED_SHARE))
+        rows, columns = np.nonzero(digit[:, rest])
+        entries = rows, columns + len(full), digit[rows, rest[columns]], np.argsort(columns, kind="stable")
         # float32 holds a digit exactly, in half the memory.
-        block = digit[:, is_full].astype(np.float32)
-        order = np.argsort(columns, kind="stable")
-        matrices.append(DigitMatrix(active[is_full], block, rows, active[columns], digit[rows, columns], order))
+        matrices.append(DigitMatrix(active[np.append(full, rest)], digit[:, full].astype(np.float32), *entries))
     return matrices
 
 
-def multiply_features(digits: list[DigitMatrix], kernel: Float64) -> Float64:
-    """Return the product of the features and a kernel [features, outputs].
+def multiply_features(digits: list[DigitMatrix], kernel: Float64, largest: Float64) -> Float64:
+    """Return the product of the features and a kernel [features, outputs], whose columns have at most these magnitudes.
 
     The kernel is cut into parts of `FACTOR_BITS`, too. A higher digit of the features needs more of them.
     """
     product = np.zeros((len(digits[0].block), kernel.shape[1]))
-    exponents = np.frexp(np.abs(kernel).max(0))[1]
-    for part in range(len(digits)):
-        exponents = exponents - FACTOR_BITS
-        unit = np.ldexp(1.0, exponents)
-        whole = np.rint(kernel / unit)
-        kernel = kernel - whole * unit
-        for place, digit in enumerate(digits[part:], part):
-            if len(digit.full) or len(digit.rows):
-                product += digit.multiply(whole) * (unit * compute_digit_unit(place, len(digits)))
+    for place, digit in enumerate(digits):
+        rest = kernel[digit.used]
+        unit = np.ldexp(1.0, np.frexp(largest)[1])
+        for part in range(place + 1 if len(rest) else 0):
+            unit = unit / (1 << FACTOR_BITS)
+            whole = np.rint(rest / unit)
+            product += digit.multiply(whole) * (unit * compute_digit_unit(place, len(digits)))
+            if part < place:
+                rest -= whole * unit
     return product
 
 

@@ -73,7 +73,7 @@ class RefiningLearner(Learner):
     """Learns the kernel and the bias of a last Dense layer in several rounds. It folds no features."""
 
     max_term = 1 << (DIGIT_BITS - 1 + FACTOR_BITS)
-    rounds = 25
+    rounds = 20
 
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
         self._spec = spec
@@ -84,6 +84,7 @@ class RefiningLearner(Learner):
         self._features = features = spec.seen.size
         self._outputs = outputs = spec.weights[1].size
         self._is_wide = features > self._solver.width
+        self._last_read: tuple[list[Array], tuple[Search, dict[str, Array]] | None] = [], None
         digits = self._solver.digits
         #: An update has five parts. With an example's weight w, features x and targets t, they are:
         #: 1. the solver's sums for the chosen features;
@@ -136,8 +137,8 @@ class RefiningLearner(Learner):
         targets = self._make_targets(batch.y)[:, -self._outputs :]
         if self._spec.kind == "regression":
             targets = (targets - work["shifts"]) / work["spreads"]
-        line = np.hstack([search.layer, search.step])
-        scores, changes = np.hsplit(multiply_features(digits, line[:-1]) + line[-1], 2)
+        line, largest = search.line
+        scores, changes = np.hsplit(multiply_features(digits, line[:-1], largest) + line[-1], 2)
         trained = weights * ~(is_held & search.holds_out) / float(work["bound"][0])
         answers = [self._answer(scores + multiple * changes) for multiple in MULTIPLES]
         residuals = np.hstack([answers[0] - targets, answers[END] - targets]) * trained[:, None]
@@ -208,9 +209,9 @@ class RefiningLearner(Learner):
         if "is_held" not in cache:
             digits = split_features(x, len(places))
             key = np.floor(draw_uniform(Step(0, 0), "held out", self._features, len(places)) * (1 << FACTOR_BITS))
-            hashes = sum(digit.multiply(key[:, [place]])[:, 0].astype(np.int64) for place, digit in enumerate(digits))
+            hashes = sum(digit.multiply(key[digit.used, at, None]).astype(np.int64) for at, digit in enumerate(digits))
             # The prime mixes in the higher bits, for features that are all multiples of the same number.
-            cache["is_held"] = hashes % 1_000_003 % HELD_OUT == 1
+            cache["is_held"] = np.ravel(hashes % 1_000_003 % HELD_OUT == 1)
             for place, digit in enumerate(digits):
                 cache |= {f"{name}{place}": array for name, array in digit._asdict().items()}
         digits = [DigitMatrix(*(cache[f"{name}{place}"] for name in DigitMatrix._fields)) for place in places]
@@ -244,7 +245,7 @@ class RefiningLearner(Learner):
         parts = [np.zeros_like(answers) for _ in GROUPS]
         for group in np.unique(search.groups):
             kernel = search.layer[:-1] * (search.groups == group)[:, None]
-            parts[group] = multiply_features(digits, kernel) - centres[group]
+            parts[group] = multiply_features(digits, kernel, search.line[1][: self._outputs]) - centres[group]
         curvatures = np.ones_like(answers) if self._spec.kind == "regression" else answers * (1 - answers)
         if self._has_softmax:
             parts = [part - (answers * part).sum(1, keepdims=True) for part in parts]
@@ -289,6 +290,15 @@ class RefiningLearner(Learner):
         """Return the search and the `WORK` tensors, or None if the search has not begun."""
         if step.round == 1 or WORK + "step" not in model:
             return None
+        # A simulation sums many clients with the same model.
+        tensors, found = self._last_read
+        if found is None or [*map(id, tensors)] != [*map(id, model.values())]:
+            found = self._read_search(model)
+            self._last_read = [*model.values()], found
+        return found
+
+    def _read_search(self, model: Model) -> tuple[Search, dict[str, Array]]:
+        """Return the search and the `WORK` tensors, or raise `DataInvalid`."""
         sizes = {"D": self._features, "L": self._features + 1, "K": self._outputs, "G": len(GROUPS), "1": 1}
         work = read_tensors(model, LAYOUT, sizes, WORK)
         groups = work["groups"]

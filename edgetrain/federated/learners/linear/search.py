@@ -11,6 +11,7 @@ All sums here are scaled so that the examples' weights add up to their effective
 """
 
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -28,24 +29,24 @@ LARGE_VARIANCE: Final = 30.0
 MULTIPLES: Final = (0.0, 0.25, 1.0, 3.0)
 END: Final = 2
 #: The steps at which the penalties are adjusted. Examples are held out until the last.
-ADJUSTING_STEPS: Final = (4, 7, 10, 13)
+ADJUSTING_STEPS: Final = (4, 7, 10)
 #: A group's scores grow with about this root of the penalty's inverse.
 RESPONSE: Final = 3.0
 #: The largest change of a penalty's logarithm in one adjustment, and its standard deviation before any is seen.
 MAX_ADJUSTMENT: Final = 1.5
-PENALTY_SPREAD: Final = 1.2
+PENALTY_SPREAD: Final = 0.8
 #: At first, the scores of the `DENSE` group are expected to have a variance of 1 for each class, within these bounds.
 MIN_SCORE_VARIANCE: Final = 3
 MAX_SCORE_VARIANCE: Final = 100
-#: The share of that for the `SPARSE` group, if the others are of use, and the least share of a group that seems useless.
-SPARSE_SHARE: Final = 0.3
+#: The share of that for the `SPARSE` group, if the others are of use, and the least share of a useless group.
+SPARSE_SHARE: Final = 0.2
 MIN_SHARE: Final = 0.02
 #: Features without covariances are taken to be this much more curved, because correlated ones add up.
 CORRELATION: Final = 3.0
 #: Added to each output's curvature, so that the step stays finite for classes without examples.
 MIN_CURVATURE: Final = 0.25
-#: The search has ended when a step and the next one lower the mean loss by less than this share of it.
-TOLERANCE: Final = 1e-3
+#: The search has ended when a step and the next one lower the penalised loss by less than this share of it.
+TOLERANCE: Final = 3e-3
 
 
 class Moments(NamedTuple):
@@ -91,6 +92,12 @@ class Search:
     #: The number of steps so far.
     count: int = 0
     has_converged: bool = False
+
+    @cached_property
+    def line(self) -> tuple[Float64, Float64]:
+        """Return the layer and the step side by side, and the largest magnitude in each column of their kernels."""
+        both = np.hstack([self.layer, self.step])
+        return both, np.abs(both[:-1]).max(0)
 
     @property
     def holds_out(self) -> bool:
@@ -182,15 +189,18 @@ def advance(search: Search, moments: Moments, slopes: Slopes, *, is_exact: bool)
     metric = _Metric(search, moments, slopes.curvatures + MIN_CURVATURE, penalties[:-1])
     direction = -metric.solve(gradient, is_exact=is_exact)
     length = 1 / CORRELATION
-    if curvature > 0 and (last_square := metric.measure(step)) > 0:
+    image = metric.apply(step)
+    if curvature > 0 and (last_square := (image * step).sum()) > 0:
         # Hestenes and Stiefel's rule makes the direction conjugate to the last step.
-        direction += max(0, -(direction * change).sum() / curvature) * step
-        ratio = last_square / _or_one(metric.measure(direction))
+        kept = max(0, -(direction * change).sum() / curvature)
+        direction += kept * step
+        ratio = last_square / _or_one((direction * (kept * image - gradient)).sum())
         # The loss is taken to be as curved as along the last step, but a step may only be twice as long as the move.
         newton = -(gradient * direction).sum() / curvature * ratio
         length = min(newton, 2 * max(abs(multiple), MULTIPLES[1]) * np.sqrt(ratio), 1)
     gain = abs(along[0] * multiple) + abs((gradient * direction).sum() * length)
-    has_converged = not search.holds_out and gain / 2 <= TOLERANCE * slopes.loss
+    penalised = slopes.loss + (penalties * layer * layer).sum() / 2
+    has_converged = not search.holds_out and gain / 2 <= TOLERANCE * penalised
     return replace(
         search,
         layer=layer + multiple * step,
@@ -223,15 +233,15 @@ class _Metric(NamedTuple):
             kernel[chosen] = system.solve(1 / self.curvatures) / self.curvatures / roots
         return _uncentre(kernel, gradient[-1] / self.curvatures, self.moments)
 
-    def measure(self, layer: Float64) -> float:
-        """Return the estimate of the second derivative along a change of the layer."""
+    def apply(self, layer: Float64) -> Float64:
+        """Return the gradient into which the estimate turns this layer."""
         _, means, variances, _, covariance = self.moments
         chosen = self.search.chosen
         kernel = layer[:-1]
         image = CORRELATION * variances[:, None] * kernel
         image[chosen] = multiply(covariance, kernel[chosen])
-        squares = (image * kernel).sum(0) + np.square(layer[-1] + (means[:, None] * kernel).sum(0))
-        return float((self.curvatures * squares).sum() + (self.penalties * kernel * kernel).sum())
+        of_bias = self.curvatures * (layer[-1] + (means[:, None] * kernel).sum(0))
+        return np.vstack([self.curvatures * image + self.penalties * kernel + means[:, None] * of_bias, of_bias])
 
 
 def _find_zero(along: Float64) -> float:
