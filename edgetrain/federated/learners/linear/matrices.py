@@ -16,7 +16,7 @@ from edgetrain.federated.learners.linear.products import DIGIT_BITS, compute_ran
 FACTOR_BITS: Final = 21
 ROWS_AT_ONCE: Final = 1 << 15
 #: With at most this share of entries that are not 0, a column's list is faster than BLAS.
-MAX_LISTED_SHARE: Final = 1 / 48
+MAX_LISTED_SHARE: Final = 1 / 128
 
 
 class DigitMatrix(NamedTuple):
