@@ -32,6 +32,27 @@ def solve(spec, x, y, weights=None, clients=(slice(None),), *, is_exact=True):
     return tuple(learner.compute_next_model({}, total, Step(1, 0)).values())
 
 
+def learn(spec, x, y, weights=None, cohorts=None):
+    """Return the model of each round until the learner has finished. `cohorts` has each round's clients' rows."""
+    learner = create_learner(spec)
+    whole = Batch(np.float32(x), np.float32(y), None if weights is None else np.float32(weights))
+    models = [{}]
+    for number, clients in enumerate(cohorts or [[None]] * learner.rounds, 1):
+        step = Step(number, 0)
+        total = 0
+        for rows in clients:
+            batch = whole
+            if rows is not None:
+                batch = Batch(whole.x[rows], whole.y[rows], None if weights is None else whole.weights[rows])
+            sums = learner.compute_sums(models[-1], batch, step).sums
+            check_sums(sums, len(batch.x), learner.max_term, client="one")
+            total = total + sums
+        models.append(learner.compute_next_model(models[-1], total, step))
+        if learner.has_finished(models[-1], step):
+            break
+    return models[1:]
+
+
 class Program(StandaloneProgram):
     """A single layer that needs no file."""
 

@@ -41,6 +41,8 @@ MAX_SCORE_VARIANCE: Final = 100
 #: The share of that for the `SPARSE` group, if the others are of use, and the least share of a useless group.
 SPARSE_SHARE: Final = 0.2
 MIN_SHARE: Final = 0.02
+#: If no group has this much use, less is expected of all of them.
+FULL_USE: Final = 0.3
 #: Features without covariances are taken to be this much more curved, because correlated ones add up.
 CORRELATION: Final = 3.0
 #: Added to each output's curvature, so that the step stays finite for classes without examples.
@@ -143,7 +145,7 @@ def start_from_means(
     counts = np.bincount(groups, shares * (variances > 0), len(GROUPS))
     uses = np.maximum(1 - counts / _or_one(np.bincount(groups, shares * strengths, len(GROUPS))), MIN_SHARE)
     uses = np.where(counts > 0, uses, MIN_SHARE)
-    expected = uses / uses.max()
+    expected = uses / max(uses.max(), FULL_USE)
     expected[SPARSE] *= 1 - (1 - SPARSE_SHARE) * expected[DENSE]
     penalties = _choose_penalties(moments, groups, expected, len(means))
     chosen = np.sort(np.argsort(~is_dense, kind="stable")[: min(width, int(is_dense.sum()))])
@@ -189,6 +191,7 @@ def advance(search: Search, moments: Moments, slopes: Slopes, *, is_exact: bool)
     metric = _Metric(search, moments, slopes.curvatures + MIN_CURVATURE, penalties[:-1])
     direction = -metric.solve(gradient, is_exact=is_exact)
     length = 1 / CORRELATION
+    limit = 1.0
     image = metric.apply(step)
     if curvature > 0 and (last_square := (image * step).sum()) > 0:
         # Hestenes and Stiefel's rule makes the direction conjugate to the last step.
@@ -196,15 +199,15 @@ def advance(search: Search, moments: Moments, slopes: Slopes, *, is_exact: bool)
         direction += kept * step
         ratio = last_square / _or_one((direction * (kept * image - gradient)).sum())
         # The loss is taken to be as curved as along the last step, but a step may only be twice as long as the move.
-        newton = -(gradient * direction).sum() / curvature * ratio
-        length = min(newton, 2 * max(abs(multiple), MULTIPLES[1]) * np.sqrt(ratio), 1)
+        length = min(-(gradient * direction).sum() / curvature * ratio, 1)
+        limit = 2 * max(abs(multiple), MULTIPLES[1]) * np.sqrt(ratio)
     gain = abs(along[0] * multiple) + abs((gradient * direction).sum() * length)
     penalised = slopes.loss + (penalties * layer * layer).sum() / 2
-    has_converged = not search.holds_out and gain / 2 <= TOLERANCE * penalised
+    has_converged = search.count > ADJUSTING_STEPS[-1] and gain / 2 <= TOLERANCE * penalised
     return replace(
         search,
         layer=layer + multiple * step,
-        step=length * direction,
+        step=min(length, limit) * direction,
         count=search.count + 1,
         has_converged=bool(has_converged),
     )

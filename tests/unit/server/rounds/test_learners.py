@@ -291,3 +291,22 @@ def test_a_linear_layer_is_that_of_the_pooled_examples_and_its_version_an_ordina
     assert json.loads(made.stores.models.get(keys.model_file("toy", 1, keys.SPEC_FILE)))["learner"] is None
     manifest = Manifest.model_validate_json(made.stores.models.get(keys.model_file("toy", 1, keys.MANIFEST_FILE)))
     assert restore_learner(SPEC, manifest) == spec, "a device can solve the layer again"
+
+
+@pytest.mark.parametrize("masked", [False, True])
+def test_a_refined_layer_ends_its_run_when_it_has_converged(masked):
+    made = replace(world(), programs=ProgramCache(lambda *_: linear.Program(spec)))
+    spec = add_learner(SPEC, Linear(refine=True))
+    put_data(made.stores, clients=4)
+    put_program(made.stores, made=spec)
+    made.start(rounds=30, clients_per_round=None, secure_aggregation=masked)
+    last = next(number for number in range(1, 31) if not made.play(number).more_rounds)
+    parts = [weights.decode(made.stores.data.get(keys.client_data("toy", "d1", client))) for client in made.cohort()]
+    models = linear.learn(spec, *(np.concatenate([part[name] for part in parts]) for name in ("x", "label")))
+    assert 10 <= last == len(models) < 20
+    assert made.runs.get(keys.global_model(RUN, last)) == weights.encode(models[-1])
+    verdict = verify_run(made.runs, made.stores.models, RUN)
+    assert (verdict.findings, [one.recomputed for one in verdict.rounds]) == ((), [True] * last)
+    publish_model(made.stores, PublishModelRequest(run_id=RUN))
+    published = made.stores.models.get(keys.model_file("toy", 1, keys.WEIGHTS_FILE))
+    assert weights.decode(published).keys() == {"kernel", "bias"}
