@@ -24,14 +24,14 @@ from benchmarks.tables import add_write_option, markdown, show
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.federated.learners.base import Batch, Step
-from edgetrain.federated.learners.linear.learner import LinearLearner
+from edgetrain.federated.learners.linear.refining import make_linear_learner
 
 #: No rule was chosen on the last two.
 MEASURED_TABLES: Final = ("wisdm", "pendigits", "magic")
 BINS: Final = 10
 
 
-def read_sets(images: list[Path], tables: Path | None) -> Iterator[tuple[str, Batch, Batch]]:
+def read_sets(images: list[Path], tables: Path | None, table_names: list[str]) -> Iterator[tuple[str, Batch, Batch]]:
     """Yield each set's name, training examples and test examples."""
     for folder in images:
         x, names, tested = compute_features(folder)
@@ -39,16 +39,15 @@ def read_sets(images: list[Path], tables: Path | None) -> Iterator[tuple[str, Ba
         for step in (1, 8):
             yield folder.name, Batch(x[~tested][::step], y[~tested][::step]), Batch(x[tested], y[tested])
     if tables is not None:
-        for name in MEASURED_TABLES:
+        for name in table_names:
             split = read_split(tables, (TABLES | REAL_CLIENTS)[name], 0)
             yield name, pool(split.clients), split.test
 
 
-def compute_logits(train: Batch, x: Array) -> Array:
+def compute_logits(train: Batch, x: Array, *, refine: bool) -> Array:
     """Solve a layer, and return its outputs for `x`."""
     features = x.shape[1]
     classes = int(train.y.max()) + 1
-    step = Step(1, 0)
     spec = TaskSpec(
         task="layer",
         title="Layer",
@@ -61,8 +60,12 @@ def compute_logits(train: Batch, x: Array) -> Array:
         loss="softmax_cross_entropy",
         client=ClientSettings(),
     )
-    learner = LinearLearner(spec, {})
-    layer = learner.compute_next_model({}, learner.compute_sums({}, train, step).sums, step)
+    learner = make_linear_learner(spec, {"refine": refine})
+    layer: dict[str, Array] = {}
+    for step in (Step(number + 1, 0) for number in range(learner.rounds)):
+        layer = learner.compute_next_model(layer, learner.compute_sums(layer, train, step).sums, step)
+        if learner.has_finished(layer, step):
+            break
     return np.asarray(x @ layer["kernel"] + layer["bias"], np.float64)
 
 
@@ -78,20 +81,23 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.accuracy.linear_layer", description=__doc__)
     parser.add_argument("--images", type=Path, nargs="+", default=[], metavar="FOLDER")
     parser.add_argument("--tables", type=Path, metavar="FOLDER")
+    parser.add_argument("--names", nargs="+", choices=MEASURED_TABLES, default=MEASURED_TABLES, help="of the tables")
+    parser.add_argument("--refine", action="store_true", help="measure Linear(refine=True), and not one round")
     add_write_option(parser, "benchmarks/README.md")
     options = parser.parse_args()
     rows = []
     if not (options.images or options.tables):
         parser.error("expected --images or --tables")
-    for name, train, test in read_sets(options.images, options.tables):
+    for name, train, test in read_sets(options.images, options.tables, options.names):
         search = LogisticRegressionCV(Cs=np.logspace(-3, 2, 6), scoring="neg_log_loss", max_iter=1000)
         reference = make_pipeline(StandardScaler(), search).fit(train.x, train.y).predict_proba(test.x)
-        pairs = zip(score(softmax(compute_logits(train, test.x)), test.y), score(reference, test.y), strict=True)
+        logits = compute_logits(train, test.x, refine=options.refine)
+        pairs = zip(score(softmax(logits), test.y), score(reference, test.y), strict=True)
         rows.append([f"`{name}`", *(f"{size:,}" for size in train.x.shape), *(cell for pair in pairs for cell in pair)])
     head = ["data", "examples", "features"]
     for figure in ("accuracy, %", "calibration error, %", "log loss"):
         head += [figure, f"peer's {figure}"]
-    show(markdown(head, rows), "linear layer", options.write)
+    show(markdown(head, rows), "refined layer" if options.refine else "linear layer", options.write)
 
 
 if __name__ == "__main__":
