@@ -41,7 +41,7 @@ class Given:
     class_weight: Any = None
     #: A decision threshold for each class. The largest probability / threshold wins.
     thresholds: Any = None
-    #: `edgetrain.Linear()`, which solves the last layer in one round.
+    #: `edgetrain.Linear()`, which computes the last layer from sums.
     learner: Any = None
     #: What the model takes, such as `edgetrain.inputs.Sound()`.
     input_kind: Any = None

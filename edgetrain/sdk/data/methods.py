@@ -95,7 +95,7 @@ class DataMethods:
             kind: What the model learns, if its loss does not show that.
             class_weight: The weights of a Keras model's classes in the loss, or `balanced`.
             thresholds: The thresholds of a Keras model's classes.
-            learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
+            learner: `edgetrain.Linear()` computes a Keras model's last layer from sums.
             input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
             program_batch: How many examples a Keras model computes at once.
             label_column: A table's column with the labels.

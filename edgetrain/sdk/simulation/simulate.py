@@ -99,7 +99,7 @@ def simulate(
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`.
             The largest probability / threshold wins.
-        learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
+        learner: `edgetrain.Linear()` computes a Keras model's last layer from sums.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
         program_batch: How many examples a Keras model computes at once. Default: 20.
             With `BatchNormalization`, set it to `batch_size`.

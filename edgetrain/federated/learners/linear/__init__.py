@@ -1,1 +1,1 @@
-"""A linear layer on frozen features, solved in one round (docs/adr/0074)."""
+"""A linear layer on frozen features, solved in one round or refined in several (docs/adr/0074)."""
