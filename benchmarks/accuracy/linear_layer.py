@@ -86,6 +86,8 @@ def main() -> None:
     add_write_option(parser, "benchmarks/README.md")
     options = parser.parse_args()
     rows = []
+    if options.refine and options.write:
+        parser.error("--write is for the table of one round: leave out --refine")
     if not (options.images or options.tables):
         parser.error("expected --images or --tables")
     for name, train, test in read_sets(options.images, options.tables, options.names):
@@ -97,7 +99,7 @@ def main() -> None:
     head = ["data", "examples", "features"]
     for figure in ("accuracy, %", "calibration error, %", "log loss"):
         head += [figure, f"peer's {figure}"]
-    show(markdown(head, rows), "refined layer" if options.refine else "linear layer", options.write)
+    show(markdown(head, rows), "linear layer", options.write)
 
 
 if __name__ == "__main__":
