@@ -274,10 +274,10 @@ class RefiningLearner(Learner):
             means = moments.means[:, None] * search.layer[:-1]
             centres = [means[search.groups == group].sum(0) for group in GROUPS]
             layer = search.layer * work["spreads"]
-            layer[-1] += work["shifts"] - self._settings.offset
-            layer = to_float32(np.nan_to_num(layer / self._settings.scale))
+            layer[-1] += work["shifts"].astype(np.float64) - self._settings.offset
+            rows = to_float32(np.nan_to_num(layer / self._settings.scale))
             values = work | vars(search) | {"centres": centres, "bound": bound}
-            tensors = {one.name: new for one, new in zip(self._spec.weights, (layer[:-1], layer[-1]), strict=True)}
+            tensors = {one.name: new for one, new in zip(self._spec.weights, (rows[:-1], rows[-1]), strict=True)}
             for name, (kind, _) in LAYOUT.items():
                 tensors[WORK + name] = to_float32(np.nan_to_num(np.atleast_1d(values[name]))).astype(kind)
         return tensors
@@ -330,10 +330,10 @@ class RefiningLearner(Learner):
             factors = self._solver.choose_priors(statistics.means) / statistics.means
             shifts = compute_log(np.where(is_present, factors, factors[is_present].min(initial=1)))
             shifts = shifts if self._has_softmax else np.diff(shifts)
-        spreads = to_float32(spreads)
+        rounded = to_float32(spreads)
         return {
             "shifts": to_float32(np.nan_to_num(shifts[-self._outputs :])),
-            "spreads": np.where(spreads > 0, spreads, 1),
+            "spreads": np.where(rounded > 0, rounded, 1),
         }
 
     def _start(

@@ -145,7 +145,7 @@ def start_from_means(
     counts = np.bincount(groups, shares * (variances > 0), len(GROUPS))
     uses = np.maximum(1 - counts / _or_one(np.bincount(groups, shares * strengths, len(GROUPS))), MIN_SHARE)
     uses = np.where(counts > 0, uses, MIN_SHARE)
-    expected = uses / max(uses.max(), FULL_USE)
+    expected = uses / uses.max(initial=FULL_USE)
     expected[SPARSE] *= 1 - (1 - SPARSE_SHARE) * expected[DENSE]
     penalties = _choose_penalties(moments, groups, expected, len(means))
     chosen = np.sort(np.argsort(~is_dense, kind="stable")[: min(width, int(is_dense.sum()))])
@@ -199,8 +199,8 @@ def advance(search: Search, moments: Moments, slopes: Slopes, *, is_exact: bool)
         direction += kept * step
         ratio = last_square / _or_one((direction * (kept * image - gradient)).sum())
         # The loss is taken to be as curved as along the last step, but a step may only be twice as long as the move.
-        length = min(-(gradient * direction).sum() / curvature * ratio, 1)
-        limit = 2 * max(abs(multiple), MULTIPLES[1]) * np.sqrt(ratio)
+        length = min(float(-(gradient * direction).sum() / curvature * ratio), 1)
+        limit = 2 * max(abs(multiple), MULTIPLES[1]) * float(np.sqrt(ratio))
     gain = abs(along[0] * multiple) + abs((gradient * direction).sum() * length)
     penalised = slopes.loss + (penalties * layer * layer).sum() / 2
     has_converged = search.count > ADJUSTING_STEPS[-1] and gain / 2 <= TOLERANCE * penalised
