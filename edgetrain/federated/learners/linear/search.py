@@ -140,7 +140,7 @@ def start_from_means(
         groups[is_dense & (variances > LARGE_VARIANCE * np.median(variances[is_dense]))] = LARGE
     # `strengths` is 1 on average for a feature that says nothing about the targets. What a group has beyond that is
     # its use, as in James and Stein's estimator.
-    squares = (np.square(cross) / _or_one(spreads)).sum(1) / max(np.count_nonzero(spreads), 1)
+    squares = (np.square(cross) / _or_one(spreads)).sum(1) / max(int(np.count_nonzero(spreads)), 1)
     strengths = examples * squares / _or_one(variances)
     counts = np.bincount(groups, shares * (variances > 0), len(GROUPS))
     uses = np.maximum(1 - counts / _or_one(np.bincount(groups, shares * strengths, len(GROUPS))), MIN_SHARE)
