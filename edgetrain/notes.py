@@ -37,6 +37,9 @@ NoteCode = Literal[
     "deletion_unconfirmed",  # an item is kept, because the user has not confirmed its deletion
     "own_model",  # a device's owner runs another version, with `device run --model`
     # Messages that their reader may show differently. No record stores these.
+    "needs_steps",  # a run's option rules out all learners
+    "deployed_solved",  # a new task's file is for a deployed task with `Linear`: the subject is its model's name
+    "deployed_network",  # the same for one that is trained by steps
     "routine_step",  # of a deployment or a setup
     "lasting_fault",  # it holds for all further rows of a stream, so a device says it once
     "unnamed_input",  # it begins with "the input": the subject is the rest of the sentence

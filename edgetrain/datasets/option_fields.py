@@ -184,7 +184,7 @@ class _FirstFields:
     text_column: Annotated[
         list[str] | str | None,
         Option(
-            TABLES, "A column of free text, whose words are hashed into inputs. Repeat it for several.", metavar="NAME"
+            TABLES, "A column of free text, which a pretrained encoder reads. Repeat it for several.", metavar="NAME"
         ),
     ] = None
 

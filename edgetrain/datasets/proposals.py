@@ -28,6 +28,7 @@ from edgetrain.datasets.tables.class_counts import (
     count_rare_rows,
     has_rare_classes,
 )
+from edgetrain.datasets.tables.sentence_encoders import explain_texts
 from edgetrain.datasets.tables.several_answers import (
     explain_answers,
     format_answer_settings,
@@ -39,6 +40,8 @@ from edgetrain.datasets.task_text import (
     CLASS_METRICS,
     LABEL_RESCALING,
     OF_CLIENTS,
+    SMALL_BATCHES,
+    SOLVED,
     format_assignment,
     format_by_class,
     format_column,
@@ -51,7 +54,7 @@ from edgetrain.datasets.task_text import (
     quote_text,
 )
 from edgetrain.inputs.tables.cells import is_number
-from edgetrain.inputs.tables.columns import TREND, Date, Text
+from edgetrain.inputs.tables.columns import TREND, Date
 from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.events import EventColumn
 from edgetrain.inputs.tables.survey import MAX_CATEGORIES, explain_left_out
@@ -94,6 +97,10 @@ NETWORKS: Final = (
 TEXT_NETWORKS: Final = (
     Network(0, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.5, decay=0.2, fedsgd_decay=2 / 3),
     Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7, decay=0.2, fedsgd_decay=2 / 3),
+)
+#: The last layer on a sentence encoder, if it is trained by steps.
+ON_ENCODER: Final = Network(
+    0, (), steps=20, batch=32, learning_rate=0.02, momentum=0.7, epsilon=1e-4, decay=0.2, fedsgd_decay=0.1
 )
 #: For free text with many classes: the fewest classes -> the hidden units.
 TEXT_WIDTHS: Final = {6: 64, 32: 128}
@@ -183,6 +190,8 @@ def task_source(
         lines.append(f"sources={quote_text(survey.source_column)}")
     if survey.columns.quick_draws or (survey.rows >= MANY_ROWS and origin.kind == "clients" and not survey.is_sample):
         lines.append("quick_draws=True")
+    if survey.encoder is not None:
+        lines.append(f"tokenizer=edgetrain.backbones.tokenizer({quote_text(survey.encoder.name)})")
     listed = "".join(f"    {line},\n" for line in lines)
     if any(isinstance(one, Date) and TREND in one.parts for one in survey.columns.columns):
         listed = f"    # A date's mean and deviation are in years, counted from {START.year}.\n{listed}"
@@ -249,21 +258,38 @@ def _format_learner(survey: TableSurvey) -> tuple[str, str]:
 
 def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     """Return the imports, and the settings and the function of a network that scales its inputs itself."""
-    names = ["ClientSettings", "RunDefaults", "Schedule", "TaskOrigin"]
+    names = ["TaskOrigin"]
     settings = ""
     if survey.is_one_number:
         settings = format_label_scale(survey.numbers)
         names.append("LabelScale")
+    if survey.text_model is not None:
+        settings += f"model_name = {quote_text(survey.text_model)}\n"
     # The size of a network for private runs must not show the number of rows, and each further weight would get noise.
     knows_rows = origin.kind == "clients"
     if not knows_rows:
         survey = replace(survey, counts=())
+    network = _choose_network(survey, knows_rows=knows_rows)
+    if survey.is_solved:
+        settings += SOLVED
+    else:
+        training, imported = _format_steps(survey, network, knows_rows=knows_rows)
+        settings += training
+        names += imported
+    imports = "import edgetrain\n" if survey.encoder else ""
+    imports += f"from edgetrain.contracts import {', '.join(sorted(names))}"
+    return imports, f"{settings}\n\n\n{_format_model(survey, network)}"
+
+
+def _format_steps(survey: TableSurvey, network: Network, *, knows_rows: bool) -> tuple[str, list[str]]:
+    """Return the settings of a network that is trained by steps, and the names that they need from `contracts`."""
+    names = ["ClientSettings", "RunDefaults", "Schedule"]
+    settings = ""
     # Local epochs distort the probabilities of rare classes if clients have different shares of them, as with --alpha.
     # Real clients, whose rows may differ in any way, need `fedsgd` too. Only clients among which Edgetrain has divided
     # the rows (`is_divided`), and which have no rare classes, do not. Among several labels, some are usually rare.
     needs_fedsgd = has_rare_classes(survey.counts) or bool(survey.flags) or not survey.is_divided
     has_fedsgd = knows_rows and needs_fedsgd and survey.clients > 1
-    network = _choose_network(survey, knows_rows=knows_rows)
     if knows_rows:
         settings += _format_run_defaults(survey, network, has_fedsgd=has_fedsgd)
     else:
@@ -277,8 +303,7 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     settings += _format_client_settings(survey, network, knows_rows=knows_rows and not survey.is_sample)
     if has_fedsgd:
         names.append("FedSgd")
-    imports = f"from edgetrain.contracts import {', '.join(sorted(names))}"
-    return imports, f"{settings}\n\n\n{_format_model(survey, network)}"
+    return settings, names
 
 
 def _format_model(survey: TableSurvey, network: Network) -> str:
@@ -290,17 +315,21 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     preamble = []
     # `hidden` and `last` are the arguments of each `Dense` layer, as source.
     hidden = [[str(width), f'activation="{network.activation}"'] for width in network.widths]
+    first = "layers.Normalization(mean=columns.means, variance=columns.variances)"
+    if survey.encoder is not None:
+        first = f"edgetrain.backbones.{survey.encoder.name}(columns)"
     if survey.heads:
-        return format_head_model(survey.heads, [f"layers.Dense({', '.join(arguments)})" for arguments in hidden])
+        return format_head_model(survey.heads, first, [f"layers.Dense({', '.join(arguments)})" for arguments in hidden])
     last = ["1" if survey.is_one_number else "len(labels)"]
-    if l1 or l2:
+    if survey.encoder is not None:
+        last.append('kernel_initializer="zeros"')
+    if hidden and (l1 or l2):
         modules.append("regularizers")
         preamble.append("# The penalties keep the network from learning noise. Higher ones make it more cautious.")
         preamble.append(f"first_penalty = regularizers.L1L2(l1={l1!r}, l2={l2!r})")
         hidden[0].append("kernel_regularizer=first_penalty")
-    # With rare classes `l2` is above 0, so `regularizers` is imported already.
-    if has_rare_classes(survey.counts):
-        modules.append("initializers")
+    if has_rare_classes(survey.counts) and not survey.is_solved:
+        modules += ["initializers", "regularizers"]
         preamble += [
             f"penalty = regularizers.L2({l2!r})",
             "# The network starts at about the share of the most frequent class.",
@@ -316,18 +345,20 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     before = "".join(f"    {line}\n" for line in preamble)
     listed = "".join(f"            {line}\n" for line in stack)
     return f"""def model():
-    from keras import {", ".join(sorted(modules))}
+    from keras import {", ".join(sorted({*modules}))}
 
 {before}    return Sequential(
         [
             layers.Input((columns.width,)),
-            layers.Normalization(mean=columns.means, variance=columns.variances),
+            {first},
 {listed}        ]
     )"""
 
 
 def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
     """Return the largest network for which the tables have enough rows and classes; for private runs the smallest."""
+    if survey.encoder is not None:
+        return ON_ENCODER
     networks = TEXT_NETWORKS if survey.columns.text_inputs else NETWORKS
     network = networks[0]
     if knows_rows and not _lacks_rare_rows(survey):
@@ -387,14 +418,7 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
         # Bounds alone show only that zeros are possible.
         labels = "Most labels are 0" if survey.numbers.zero_share < 1 else "The labels may be mostly 0"
         reasons.append(f"{labels}, so the first metric is the root mean squared error, which rewards their mean.")
-    reasons.extend(
-        (
-            f"The words of {one.name} are hashed into {one.buckets:,} inputs. "
-            "More `buckets` tell more words apart, and take more memory."
-        )
-        for one in survey.columns.columns
-        if isinstance(one, Text)
-    )
+    reasons += explain_texts(survey)
     reasons += survey.small_groups
     for name, reason in survey.left_out.items():
         explanation = explain_left_out(name, reason) if can_keep else reason
@@ -473,6 +497,8 @@ def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows
     epochs = min(max(1, round(network.steps / math.ceil(client_rows / batch))), MAX_EPOCHS)
     # The file names `program_batch` only if the batch is not the usual `BATCH`.
     larger = f"program_batch = {batch}\n" if batch != BATCH else ""
+    if survey.encoder is not None:
+        larger = f"{SMALL_BATCHES}\n"
     duration = f"epochs={epochs}" if knows_rows else f"steps={network.steps}"
     epsilon = network.epsilon
     if survey.is_one_number:

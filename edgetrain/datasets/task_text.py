@@ -38,6 +38,9 @@ client = ClientSettings(
     epochs=1, batch_size={limits.WHOLE_BATCH:_}, optimizer="sgd", learning_rate={{rate}}, schedule=Schedule(name="cosine", final=0)
 )"""  # noqa: E501
 ONE_STEP_RATE: Final = 0.4
+#: The lines of a task with a pretrained backbone, and of one whose last layer is solved.
+SMALL_BATCHES: Final = "program_batch = 4  # the backbone is fastest on few examples at once"
+SOLVED: Final = f"{SMALL_BATCHES}\nlearner = edgetrain.Linear()  # solves the last layer"
 
 
 def format_known_columns(names: Sequence[str]) -> str:

@@ -16,7 +16,6 @@ to the next. A *plain* name is the form in which names are compared, regardless 
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
 
 from edgetrain.common.text.names import listed, merge_spellings, plain
 from edgetrain.contracts import TaskOrigin
@@ -31,6 +30,7 @@ from edgetrain.datasets.task_text import (
     CLASS_METRICS,
     ONE_STEP_RATE,
     ONE_STEP_ROUNDS,
+    SOLVED,
     format_assignment,
     format_origin,
     quote_text,
@@ -39,10 +39,6 @@ from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, find_background
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound, explain_lengths
 from edgetrain.tasks.pretrained.table import BACKBONES, SMALL, WHISPER, describe_network, list_networks
-
-#: The lines of the task's file that say how it is trained with a pretrained backbone.
-SOLVED: Final = """program_batch = 4  # the backbone is fastest on few examples at once
-learner = edgetrain.Linear()  # solves the last layer in one round"""
 
 
 def propose_task(request: TaskRequest) -> Proposal:

@@ -17,6 +17,7 @@ taken nothing else from the data, except statistics with noise. The task's *orig
 sites or devices that keep their own rows.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -43,6 +44,7 @@ from edgetrain.datasets.tables.public_columns import (
 from edgetrain.datasets.tables.regressions import COUNTS, check_learn, survey_for_model
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, explain_unseen_labels, survey_sample
+from edgetrain.datasets.tables.sentence_encoders import explain_texts
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.datasets.tables.survival import check_event_role, check_survival_options, choose_cox, survey_events
 from edgetrain.errors import UsageError
@@ -59,19 +61,21 @@ def propose_task(request: TaskRequest) -> Proposal:
     """Return the proposal of a network, of boosted trees or of a regression for tables."""
     options = request.options
     if request.folder is None:  # the options describe the task
-        return propose_from_bounds(options, request.model)
+        return propose_from_bounds(options, request.model, request.say)
     tables = request.folder.tables
     check_learn(options.learn)
     public = parse_public_values(options)
+    if options.event_column is not None:
+        check_survival_options(options, request.model)
     choice = choose_model(
         request.model,
         # A sample's `--bounds` only correct it.
         is_public=public is not None if request.sample is None else request.sample.kind == "public",
-        has_text=bool(options.text_column),
+        has_text=bool(options.text_column) and options.event_column is None,
         network_reason=request.network_reason,
+        say=request.say,
     )
     if options.event_column is not None:
-        check_survival_options(options, request.model)
         tables, choice = survey_events(request, tables, reads_values=public is None or request.sample is not None)
         public = public and _assume_time_bounds(public, options)
     has_trees = choice.has_trees
@@ -79,7 +83,7 @@ def propose_task(request: TaskRequest) -> Proposal:
         return _propose_from_sample(request, tables, choice)
     # A network from public values must not take its size from the rows, as a counterpart's does.
     # A regression has its own rules for gaps and labels.
-    has_counterpart = not choice.is_regression and (has_trees or public is None)
+    has_counterpart = has_trees or (choice.name == NETWORK and public is None)
     if has_counterpart and (derived := propose_from_counterpart(request, tables, choice)) is not None:
         return derived
     _check_options(options, public)
@@ -114,7 +118,7 @@ def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoi
         survey_sample, tables, options, request.origin, has_trees=has_trees, is_regression=choice.is_regression
     )
     survey = survey_for_model(choice, options.learn, survey_as)
-    is_network = choice.name == NETWORK
+    is_network = not has_trees and not choice.is_regression
     if (instead := _propose_network_instead(request, survey, choice)) is not None:
         return instead
     # The second sentence, on the label's content, is replaced by one for samples.
@@ -149,10 +153,13 @@ def _propose_network_instead(request: TaskRequest, survey: TableSurvey, choice: 
     return None
 
 
-def propose_from_bounds(options: DataOptions, model: str | None = None) -> Proposal:
+def propose_from_bounds(
+    options: DataOptions, model: str | None = None, say: Callable[[str], None] = lambda _: None
+) -> Proposal:
     """Return a task that is defined without any data. `model` is the value of `--model`.
 
-    It uses the options `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`.
+    It uses the options `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`. `say` gets a
+    line before a download.
 
     Raises:
         UsageError: a value is invalid, or they do not describe the labels and at least one input.
@@ -167,8 +174,9 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
             "Or give --sample with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
-    choice = choose_model(model, is_public=True)
-    if options.event_column is not None:
+    if options.event_column is None:
+        choice = choose_model(model, is_public=True, has_text=bool(options.text_column), say=say)
+    else:
         check_survival_options(options, model)
         choice = choose_cox(event := EventColumn.parse(options.event_column))
         check_event_role(event, options)
@@ -177,7 +185,7 @@ def propose_from_bounds(options: DataOptions, model: str | None = None) -> Propo
     survey = _adapt_public_survey(survey, options, choice)
     check_trees(survey, choice)
     origin = TaskOrigin(kind="public", given=public.checksum)
-    return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [choice.reason])
+    return Proposal(task_source(survey, origin, has_trees=choice.has_trees), [*explain_texts(survey), choice.reason])
 
 
 def _assume_time_bounds(public: PublicValues, options: DataOptions) -> PublicValues:

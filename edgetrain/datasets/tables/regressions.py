@@ -13,6 +13,7 @@ from edgetrain.contracts.learners import Regression
 from edgetrain.datasets.holdout.id_names import Naming, judge_name
 from edgetrain.datasets.tables.label_survey import Learned
 from edgetrain.datasets.tables.model_choice import ModelChoice
+from edgetrain.datasets.tables.sentence_encoders import adapt_to_text
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.tables.survival import adapt_to_survival
 from edgetrain.errors import UsageError
@@ -52,7 +53,7 @@ def survey_for_model(
         )
     survey = survey_as("numbers" if learn == COUNTS else learn)  # type: ignore[arg-type]
     if not choice.is_regression:
-        return survey
+        return adapt_to_text(survey, choice)
     classes = survey.classes
     if (
         learn is None

@@ -34,8 +34,8 @@ def format_answer_settings(survey: TableSurvey, *, has_trees: bool) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def format_head_model(heads: Sequence[LabelColumn], hidden: Sequence[str]) -> str:
-    """Return the function `model` of a network with these `hidden` layers, as source, and a head for each column."""
+def format_head_model(heads: Sequence[LabelColumn], first: str, hidden: Sequence[str]) -> str:
+    """Return the function `model` of a network with these layers, as source, and a head for each column."""
     outputs = []
     losses = []
     weights = []
@@ -55,7 +55,7 @@ def format_head_model(heads: Sequence[LabelColumn], hidden: Sequence[str]) -> st
     from keras import {modules}
 
     row = layers.Input((columns.width,))
-    x = layers.Normalization(mean=columns.means, variance=columns.variances)(row)
+    x = {first}(row)
 {stack}    heads = {_format_entries(outputs)}
     loss = {_format_entries(losses)}
     # A number's squared error is divided by its variance, so that its unit does not matter.

@@ -21,7 +21,7 @@ Of a `ColumnSurvey`, this module uses:
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 import numpy as np
@@ -60,6 +60,7 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.tags import count_cells, count_tags
 from edgetrain.inputs.tables.values import for_gaps
 from edgetrain.notes import Note, has_code
+from edgetrain.tasks.pretrained.table import BACKBONES, Backbone
 
 #: In fewer rows, a column may equal the label by chance.
 MIN_COPIED_ROWS: Final = 30
@@ -135,6 +136,16 @@ class TableSurvey:
     regression: Regression | None = None
     #: For survival, the column of events. The label has the times.
     event: EventColumn | None = None
+    #: Some texts of each column of free text that has any. They never belong in a task's file.
+    text_samples: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    #: The task's model, if it is one of those for free text, and whether `Linear` solves its last layer.
+    text_model: str | None = None
+    is_solved: bool = False
+
+    @property
+    def encoder(self) -> Backbone | None:
+        """The task's sentence encoder, if it has one."""
+        return BACKBONES.get(self.text_model or "")
 
     @property
     def label_names(self) -> tuple[str, ...]:
@@ -367,6 +378,7 @@ def survey_tables(
         ),
         is_divided=options.clients is not None,
         is_log=is_logged,
+        text_samples={one.name: one.text_sample for one in surveys if one.text_sample},
         is_sample=is_sample,
         # `table` and the positions are those of the last table.
         is_weighted=table.find(SAMPLE_WEIGHT) not in (None, *place_of.values(), *ignored),

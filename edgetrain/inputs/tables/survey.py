@@ -18,7 +18,9 @@ import re
 import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from heapq import nsmallest
 from typing import Final
+from zlib import crc32
 
 import numpy as np
 
@@ -58,7 +60,7 @@ from edgetrain.inputs.tables.iso_times import read_iso_seconds
 from edgetrain.inputs.tables.marks import WrittenMarks
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.table import Table, index_words
-from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds
+from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds, read_texts
 from edgetrain.inputs.tables.words import are_sentences
 from edgetrain.notes import Note, has_code
 
@@ -278,6 +280,8 @@ class ColumnSurvey:
     clock_values: int = 0
     #: Whether the proposal leaves out the year of its dates, because it only rises.
     drops_year: bool = False
+    #: For free text: up to `REMEMBERED` of its different texts, drawn by their hashes.
+    text_sample: list[str] = field(default_factory=list)
 
     def add(self, table: Table, place: int, clients: Array | None = None) -> None:
         """Add the cells of the column at `place`. If the table has several clients, `clients` numbers each row's."""
@@ -288,6 +292,8 @@ class ColumnSurvey:
         self.values = self.values + len(table) - int(gaps)
         self.gaps = self.gaps + int(gaps)
         if self.is_text:
+            drawn = {*self.text_sample, *read_texts(table, place)} - {""}
+            self.text_sample = nsmallest(REMEMBERED, drawn, key=lambda text: crc32(text.encode(errors="ignore")))
             return
         self.numbers.add(numbers.values)
         self._find_too_large(table, place)

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import DataNotFound, UsageError
+from edgetrain.notes import Note
 from edgetrain.sdk.session import Session, format_task_argument
 
 if TYPE_CHECKING:
@@ -153,7 +154,12 @@ class DataMethods:
             # Versions, schedules and devices may depend on the network of a task whose file is generated again.
             deployed = find_current_spec(session.federation.models, Path(str(task)).stem)
             if deployed is not None and not deployed.is_standalone:
-                given = replace(given, network_reason="the deployed task has one (use --model trees to change it)")
+                reason = Note(
+                    "the deployed task has one (use --model trees to change it)",
+                    "deployed_solved" if deployed.is_solved else "deployed_network",
+                    subject=deployed.model,
+                )
+                given = replace(given, network_reason=reason)
         # During the import, a table that is read twice is parsed only once. Afterwards, the global random generators
         # are restored for the caller's code. `task_and_data` yields the `Task` and its clients' examples.
         with (

@@ -107,7 +107,7 @@ def simulate(
         event_column: For survival: the column that says whether the label's time has ended with the event.
             `y` in `(x, y)` then has a time and an event for each row.
         client_column: A table's column with the client of each row.
-        text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
+        text_column: For a new task: a table's columns of free text, which a pretrained encoder reads.
         window: For a new task from logs or sound: the length of an example, such as `"2.56s"` or `"30rows"`.
         hop: The time from one window to the next. Default: half a window, and less for a forecast.
         ahead: For a new task from logs: forecast the label column this far ahead, such as `"1h"`.

@@ -317,7 +317,7 @@ class Sites:
         categories: Mapping[str, Sequence[str]] | None = None,
         text_column: Sequence[str] | str = (),
         missing: Sequence[str] = (),
-        model: Literal["trees", "regression", "network"] | None = None,
+        model: Literal["trees", "regression", "network", "minilm", "multilingual", "hashing"] | None = None,
     ) -> Path:
         """Generate a task for tables from public values, and return its file.
 
@@ -332,6 +332,7 @@ class Sites:
             text_column: The columns of free text.
             missing: Further texts that stand for a gap, such as `-999`.
             model: Boosted trees, a regression or a network. Default: a network, which private runs need.
+                For free text also a sentence encoder, by default `minilm`, or `hashing`.
 
         Raises:
             UsageError: The task exists, or the values do not describe the labels and at least one input.
@@ -354,7 +355,7 @@ class Sites:
             text_column=texts,
         )
         file = choose_task_file(format_task_argument(task))
-        proposal = propose_from_bounds(options, model)
+        proposal = propose_from_bounds(options, model, self._session.reporter.note)
         write_new(file, proposal.source)
         for reason in proposal.reasons:
             self._session.reporter.note(reason)

@@ -67,6 +67,7 @@ def open_or_generate_task(
     from edgetrain.datasets.public.task_files import public_task_source
     from edgetrain.datasets.public_values import parse_classes
     from edgetrain.tasks.files.new_task import note_hidden_module
+    from edgetrain.tasks.pretrained.table import TEXT, list_networks
     from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
 
     # First find out what could generate a task: a public `dataset`, or a `kind` of input. The function given here
@@ -77,7 +78,8 @@ def open_or_generate_task(
     source = "csv" if frames else options.source()
     kind = _choose_proposer(source, options)
     dataset = find_public_files(options)
-    if model in (Trees.name, Regression.name, NETWORK) and source != "csv" and choose_new_task_file(name) is not None:
+    is_for_tables = model in (Trees.name, Regression.name, NETWORK, *list_networks(TEXT))
+    if is_for_tables and source != "csv" and choose_new_task_file(name) is not None:
         other = "" if source is None else f" in place of {flag(source)}"
         raise UsageError(f"--model {model} generates a task from tables: expected --csv{other}, or no --model")
     # None if the task exists, or if these data cannot generate one. It is then looked up by its name.

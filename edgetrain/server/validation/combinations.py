@@ -1,6 +1,7 @@
 """Check a run against the table in `conflicts.py`, which lists the pairs of features that cannot be combined."""
 
 from edgetrain.contracts import Contract, RunInput
+from edgetrain.notes import Note
 from edgetrain.server.validation.conflicts import CONFLICTS
 from edgetrain.server.validation.features import LEARNER, TREES, Draft, Feature
 from edgetrain.server.validation.run_options import FLAGS
@@ -19,15 +20,21 @@ def check_combinations(run: Draft) -> None:
 
 
 def find_network_reason(wanted: RunInput) -> str | None:
-    """Return why a run with this input needs a network, as a clause that follows "because"; None if trees can do it."""
+    """Return why a run with this input needs a network, as a clause that follows "because"; None if trees can do it.
+
+    The clause has the code `needs_steps` if `Linear` cannot solve the network either.
+    """
+    reason = None
     for conflict in CONFLICTS:
         field = conflict.second.field
         if field is None or conflict.first not in (LEARNER, TREES):
             continue
         # A field that was set to its default counts too: who asks for `fedavg` wants weights to be averaged.
         if field in wanted.model_fields_set and getattr(wanted, field) is not None:
-            return f"trees cannot use {_name_option(wanted, field)}"
-    return None
+            reason = f"trees cannot use {_name_option(wanted, field)}"
+            if conflict.first is LEARNER:
+                return Note(reason, "needs_steps")
+    return reason
 
 
 def _name_option(wanted: RunInput, field: str) -> str:

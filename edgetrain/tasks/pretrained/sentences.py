@@ -20,15 +20,13 @@ from edgetrain.common.array_types import Float32
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.pretrained.kernel_grids import MAX_LEVEL
+from edgetrain.tasks.pretrained.row_features import BENDS
 from edgetrain.tasks.pretrained.table import Backbone
 
 HEADS: Final = 12
 EPSILON: Final = 1e-12
 #: Added to the attention's logit for padding, whose share is then exactly 0.
 IGNORED: Final = -1e4
-#: A column of numbers gets a further feature for each of these distances from its mean, in standard deviations. With
-#: them, a linear layer learns a curve that bends there.
-BENDS: Final = (-1.0, -0.5, 0.0, 0.5, 1.0, 2.0)
 Weights = Mapping[str, Float32]
 
 

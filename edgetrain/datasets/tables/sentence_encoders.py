@@ -1,0 +1,90 @@
+"""Fit a new task with a sentence encoder to its table, and explain how the task reads free text (ADR 54).
+
+The encoder is a *backbone* (`tasks/pretrained/sentences.py`), on whose features the task has one linear layer. That
+layer is *solved* by the learner `Linear`, or else trained by steps. `proposals.py` writes the task's file.
+"""
+
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.text.names import listed
+from edgetrain.contracts.columns import NO_TOKEN
+from edgetrain.datasets.tables.model_choice import TEXT_MODELS, ModelChoice
+from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.inputs.tables.columns import Text, replace_columns
+from edgetrain.inputs.tables.survey import MIN_BUCKETS
+from edgetrain.inputs.tables.tokens import Tokenizer
+from edgetrain.tasks.backbones import tokenizer
+from edgetrain.tasks.pretrained.row_features import count_features
+from edgetrain.tasks.pretrained.table import MINILM, MULTILINGUAL
+
+#: A word of at least four letters that is no part of a code, an address, a hashtag or a user's name.
+LONG_WORD: Final = re.compile(r"(?<![\w@#/.])[^\W\d_]{4,}(?![\w/@])")
+#: Text is not English if the English encoder has a token for less than this share of its long words.
+MIN_ENGLISH_SHARE: Final = 0.65
+#: The milliseconds in which one core encodes a token, by the encoder's name.
+TOKEN_MILLISECONDS: Final = {MINILM.name: 0.25, MULTILINGUAL.name: 0.5}
+#: The user is told how long encoding takes if it is at least this many minutes.
+MIN_TOLD_MINUTES: Final = 1
+
+
+def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
+    """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can.
+
+    Several texts share the room that `Linear` has for hashed words.
+    """
+    if choice.name not in TEXT_MODELS:
+        return survey
+    survey = replace(survey, text_model=choice.name)
+    columns = survey.columns
+    if not choice.may_solve or survey.encoder is None:
+        return survey
+    while count_features(columns) > limits.MAX_LINEAR_FEATURES and columns.texts[0].buckets > MIN_BUCKETS:
+        halved = [replace(one, buckets=one.buckets // 2) if isinstance(one, Text) else one for one in columns.columns]
+        columns = replace_columns(columns, halved)
+    has_room = count_features(columns) <= limits.MAX_LINEAR_FEATURES
+    is_one_layer = not survey.heads and len(survey.classes or survey.flags) <= limits.MAX_LINEAR_OUTPUTS
+    return replace(survey, columns=columns, is_solved=True) if has_room and is_one_layer else survey
+
+
+def explain_texts(survey: TableSurvey) -> list[str]:
+    """Return sentences on how the task reads its columns of free text."""
+    if survey.encoder is None:
+        return [
+            f"The words of {one.name} are hashed into {one.buckets:,} inputs. "
+            "More `buckets` tell more words apart, and take more memory."
+            for one in survey.columns.texts
+        ]
+    own = tokenizer(survey.encoder.name)
+    cut = []
+    foreign = []
+    tokens = 0.0
+    for name, texts in survey.text_samples.items():
+        # One more token shows whether a text goes on.
+        lengths = (replace(own, length=own.length + 1).encode(texts) != NO_TOKEN).sum(1)
+        tokens += survey.rows * lengths.mean()
+        if share := (lengths > own.length).mean():
+            cut.append(f"about {max(round(100 * share), 1)} % of those in {name}")
+        if survey.encoder is MINILM and not _is_english(texts, own):
+            foreign.append(name)
+    reasons = [
+        f"The encoder reads the first {own.length} tokens of a text{f', which cuts {listed(cut)}' if cut else ''}. "
+        "All its words are hashed, too, and an empty cell is an empty text."
+    ]
+    if foreign:
+        reasons.append(f"The text in {listed(foreign)} does not look English, so try --model {MULTILINGUAL.name}.")
+    minutes = tokens * TOKEN_MILLISECONDS[survey.encoder.name] / 60_000
+    if minutes >= MIN_TOLD_MINUTES and not survey.is_sample:
+        reasons.append(f"Encoding all texts takes one core about {minutes:,.0f} min, and later runs reuse the result.")
+    return reasons
+
+
+def _is_english(texts: Sequence[str], english: Tokenizer) -> bool:
+    """Return False if the texts evidently have another language, whose words this tokenizer takes apart."""
+    vocabulary = json.loads(english.file)["model"]["vocab"]
+    words = [word.lower() for text in texts for word in LONG_WORD.findall(text)]
+    return sum(word in vocabulary for word in words) >= MIN_ENGLISH_SHARE * len(words)
