@@ -65,6 +65,11 @@ def has_dates(document: Mapping[str, Any] | None) -> bool:
     return document is not None and any(entry["kind"] == "date" for entry in document["columns"])
 
 
+def without_tokenizer_file(document: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a stored form in which only its checksum stands for the tokenizer's large file."""
+    return {name: value for name, value in document.items() if name != TOKENIZER_FILE}
+
+
 def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | None:
     """Return the part of a stored form that says what a model's inputs mean.
 

@@ -60,7 +60,7 @@ def make_parts(
     columns = columns_of(task)
     # `edgetrain tasks update` may have added columns to a table's task. Draws are computed from the inputs without
     # these, so that a new column moves no row to the other side.
-    original_x = columns.drop_added(x) if columns and columns.added else None
+    original_x = columns.drop_added(x) if columns and (columns.added or columns.tokenizer) else None
     sources = persons if sources is None else sources
     quick_draws = columns is not None and columns.quick_draws
     tested = sides.choose_rows(hold_out, client, x, y, sources, original_x, later, quick_draws=quick_draws)

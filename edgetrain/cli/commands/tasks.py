@@ -25,7 +25,7 @@ from edgetrain.datasets.command_words import format_options
 from edgetrain.datasets.formats import find_format
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import CloudNotRunning, NotDeployed, TaskInvalid, UsageError
-from edgetrain.tasks.pretrained.table import describe_choices
+from edgetrain.tasks.pretrained.table import TEXT, describe_choices, list_networks
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -297,7 +297,8 @@ def _check_new_options(
             )
         return
     # Without a sample or `--input`, the options decide which kind of input a CSV file would be, such as tables or logs.
-    if choose_kind("csv", options.given()).name == "tables" and model not in (None, "trees", "regression", "network"):
+    for_tables = (None, "trees", "regression", "network", *list_networks(TEXT))
+    if choose_kind("csv", options.given()).name == "tables" and model not in for_tables:
         raise UsageError(
             "--model chooses a network for images: expected --images, too; or trees, regression or network for tables"
         )

@@ -29,6 +29,7 @@ from edgetrain.common.spool import Spool
 from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts.columns import TOKENIZER, TOKENIZER_FILE, without_tokenizer_file
 from edgetrain.datasets.arrays.copies import Beginnings
 from edgetrain.datasets.arrays.in_memory import WithTestSet
 from edgetrain.datasets.client_parts import Examples, repeat_files
@@ -97,10 +98,18 @@ class _Findings:
 
     def _recognise_rows(self, table: Table, x: Array, columns: Columns) -> None:
         """Find a table's rows among those that the task had with other columns, by encoding them as it did then."""
+        present = columns.to_json()
         for stored in self.sides.known.columns:
-            if stored == columns.to_json():
+            if stored == without_tokenizer_file(present):
                 continue
-            earlier = Columns.of_json(stored)
+            # The history has no tokenizer's file, so only the present one can give a row its earlier tokens.
+            if TOKENIZER in stored:
+                if stored[TOKENIZER]["sha256"] != present.get(TOKENIZER, {}).get("sha256"):
+                    self.remarks.name("Rows may change sides, because an earlier version had other tokens", table.name)
+                    continue
+                earlier = Columns.of_json({**stored, TOKENIZER_FILE: present[TOKENIZER_FILE]})
+            else:
+                earlier = Columns.of_json(stored)
             try:
                 completed = earlier.fill_added(replace(table, notes=[]))
                 self.sides.recognise(x, _allow_gaps(earlier).encode(completed))
@@ -366,7 +375,7 @@ def _allow_gaps(encoding: Columns) -> Columns:
             columns.append(replace(column, mean=column.mean or 0.0))
         else:
             columns.append(column)
-    return Columns(*columns)
+    return Columns(*columns, tokenizer=encoding.tokenizer)
 
 
 def _put_aside(rows: ClientRows, spool: Spool) -> ClientRows:

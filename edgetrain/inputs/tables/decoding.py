@@ -1,7 +1,7 @@
 """Turn an example's numbers back into the cells of its row, as far as they determine them.
 
 This reverses `Columns.encode`, so that a report can show a stored example to a person
-(`server/reports/image_files.py`). Free text and unknown categories cannot be restored, and appear as placeholders.
+(`server/reports/image_files.py`). Free text and unknown categories are not restored, and appear as placeholders.
 
 An example is a flat vector with the *inputs* of each column in turn. A number has one input, a category one for each
 known value (one-hot), and a text one for each bucket into which its words are hashed. A date has inputs for each of its
@@ -21,6 +21,7 @@ from edgetrain.inputs.tables.dates import DAY, START, YEAR
 GAP = "(gap)"
 OTHER = "(another value)"
 HASHED = "(text, stored only as hashes)"
+TOKENS = "(text, stored as tokens)"
 #: Units that stand before their number.
 PREFIXES: Final = ("$", "£", "¥", "₹")
 
@@ -34,7 +35,12 @@ def decode_row(columns: Columns, example: Array) -> dict[str, str]:
         inputs = example[end : end + len(column.scales)]
         end += len(inputs) + column.gaps
         # The input that marks a gap is the column's last.
-        cells[column.name] = GAP if column.gaps and example[end - 1] else _decode_cell(column, inputs)
+        if column.gaps and example[end - 1]:
+            cells[column.name] = GAP
+        elif isinstance(column, Text) and columns.tokenizer and (inputs.any() or not column.buckets):
+            cells[column.name] = TOKENS
+        else:
+            cells[column.name] = _decode_cell(column, inputs)
     return cells
 
 

@@ -13,13 +13,13 @@ it to carry an old version's weights into a new model.
 An *input* is one number of an example, and a *place* is a position in a list. A column (`columns.py`) gives one or more
 inputs: a number gives one, a category one for each value, a date one or two for each part, and a text one for each
 *bucket* of hashed words. `column.scales` has the (mean, deviation) of each. A *gap* is a missing value. If
-`column.gaps` is true, one further input follows, the *mark*, which is 1 for a gap.
+`column.gaps` is true, one further input follows, the *mark*, which is 1 for a gap. The tokens of texts come last.
 """
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import accumulate
+from itertools import accumulate, count, product
 
 import numpy as np
 import numpy.typing as npt
@@ -29,6 +29,7 @@ from edgetrain.common.text.answers import answers_among
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.values import number_of
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
 
 
@@ -205,10 +206,27 @@ def match_columns(old: Columns, new: Columns) -> InputMatch:
         inexact += _list_inexact(before, after, parts, begins[place])
         added += _describe_parts(after, parts.added, has_mark=after.gaps and not before.gaps)
         removed += _describe_parts(before, parts.removed, has_mark=before.gaps and not after.gaps)
+    if old.tokenizer is not None:
+        inputs += _derive_tokens(old, new, names)
+        if old.tokenizer != new.tokenizer:
+            inexact.append(Inexact("the task no longer has the older version's tokenizer"))
+    if old.tokenizer != new.tokenizer:
+        added += [f"the tokens of {text.name}" for text in new.texts if new.tokenizer]
+        removed += [f"the tokens of {text.name}" for text in old.texts if old.tokenizer]
     # `missing` has further texts that stand for a gap, such as `-999`. The stored examples no longer show them.
     if texts := sorted({*old.missing} ^ {*new.missing}):
         inexact.append(Inexact(f"only one of the versions reads {listed(texts)} as a gap"))
     return InputMatch(old, new, tuple(inputs), tuple(added), tuple(removed), tuple(inexact))
+
+
+def _derive_tokens(old: Columns, new: Columns, names: NameMatch) -> Iterator[OldInput]:
+    """Yield the formula for each old token, in the order of an example. Ids mean the same only for one tokenizer."""
+    # For each new text with the same tokens: its position among the columns -> the position of its first token.
+    texts = [place for place, column in enumerate(new.columns) if isinstance(column, Text)]
+    firsts = dict(zip(texts, count(new.width - new.token_inputs))) if old.tokenizer == new.tokenizer else {}
+    places = [place for column, place in zip(old.columns, names.places, strict=True) if isinstance(column, Text)]
+    for token, place in product(range(old.token_inputs // len(places)), places):
+        yield OldInput({firsts[place] + token * len(texts): 1.0}) if place in firsts else OldInput(offset=NO_TOKEN)
 
 
 def _read_answers(names: Sequence[str]) -> list[bool | None]:

@@ -26,6 +26,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
+from edgetrain.contracts.columns import without_tokenizer_file
 from edgetrain.datasets.holdout.known_sides import ENTRY, NOTHING_KNOWN, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.notes import Note
@@ -179,7 +180,8 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
         known = history.known
         # Remember how the model encoded its table, so that rows are still recognised after the columns have changed.
         spec = None if use.spec_key is None else find_record(federation.models, use.spec_key, TaskSpec)
-        if spec is not None and (columns := spec.input_spec.columns) and columns not in known.columns:
+        columns = None if spec is None else without_tokenizer_file(spec.input_spec.columns or {})
+        if columns and columns not in known.columns:
             history = replace(history, known=replace(known, columns=(columns, *known.columns)))
     return replace(history, uses=(*history.uses, *(use.key for use in uses)))
 

@@ -52,7 +52,8 @@ def new_task(
         sample: A small file, folder or DataFrame with examples like the owners'.
             Without one, the options describe the data.
         public: Declare that the sample is public or made up, so that private runs accept the task.
-        model: The model, if not the one that suits the data. For tables it is "trees", "regression" or "network".
+        model: The model, if not the one that suits the data. For tables it is "trees", "regression" or "network",
+            and with free text also "minilm", "multilingual" or "hashing".
         input: The kind of input, such as "audio", if no sample shows it.
         out: The file to write, if not `NAME.py`.
         progress: Whether to say what goes into the task.

@@ -252,7 +252,9 @@ def _advise(run: FinishedRun, table: Baselines) -> Iterator[Advice]:
     """Yield the advice with its commands. If a run would refuse one because of another option, its text says so."""
     spec = run.facts.spec
     origin = run.task.task_origin
-    can_regenerate = run.has_owners and spec.has_table_defaults and origin is not None and origin.kind == "clients"
+    is_generated = spec.has_table_defaults and origin is not None and origin.kind == "clients"
+    # The advice names `--model network`, which would lose a sentence encoder.
+    can_regenerate = run.has_owners and is_generated and not spec.token_inputs
     given = [name for name, value in run.options.items() if value is not None]
     for text, changes in list_advice(table, run.facts.record, spec, given, can_regenerate=can_regenerate):
         # These four are left out of the check: the first three are not options of a run, and the id is taken.
