@@ -234,8 +234,9 @@ def tokenizer(name: str = "minilm", *, length: int | None = None) -> "Tokenizer"
 def minilm(columns: "Columns") -> "keras.Model":
     """Return a frozen network from a table's row to features for a last layer, with a sentence encoder for English.
 
-    Each column of text gives 384 features of length 1. The row's other inputs follow,
-    standardised, and then six for each column of numbers, with which a linear layer learns a curve.
+    Each column of text gives 384 features of length 1. The row's other inputs follow, standardised. Then come six
+    for each column of numbers, with which a linear layer learns a curve, and up to 2,048 products of two columns'
+    inputs, with which it learns how they interact.
 
     The weights are those of `sentence-transformers/all-MiniLM-L6-v2` (91 MB, of which a model keeps 34; Apache-2.0),
     and are found as those of `efficientnet` are.

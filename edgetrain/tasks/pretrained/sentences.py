@@ -20,7 +20,7 @@ from edgetrain.common.array_types import Float32
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.pretrained.kernel_grids import MAX_LEVEL
-from edgetrain.tasks.pretrained.row_features import BENDS
+from edgetrain.tasks.pretrained.row_features import BENDS, MAX_FACTOR, PAIR_SCALE, list_pairs
 from edgetrain.tasks.pretrained.table import Backbone
 
 HEADS: Final = 12
@@ -56,15 +56,19 @@ def build_network(backbone: Backbone, columns: Columns) -> Any:
 
 
 def _scale_others(x: Any, columns: Columns) -> list[Any]:
-    """Return the standardised inputs that are not tokens, and the bends of those from columns of numbers."""
+    """Return the standardised inputs that are not tokens, their bends and their products (`row_features.py`)."""
     count = x.shape[1]
     scaled = layers.Normalization(mean=columns.means[:count], variance=columns.variances[:count], name="others")(x)
-    if not (places := [*columns.locate_numbers()]):
-        return [scaled]
-    numbers = ops.take(scaled, np.repeat(places, len(BENDS)), axis=1)
-    bends = np.tile(np.float32(BENDS), len(places))
-    # Each feature is 0 at the mean, and rises towards the nearer end.
-    return [scaled, ops.relu((numbers - bends) * np.where(bends < 0, -1, 1).astype(np.float32))]
+    parts = [scaled]
+    if places := [*columns.locate_numbers()]:
+        numbers = ops.take(scaled, np.repeat(places, len(BENDS)), axis=1)
+        bends = np.tile(np.float32(BENDS), len(places))
+        # Each feature is 0 at the mean, and rises towards the nearer end.
+        parts.append(ops.relu((numbers - bends) * np.where(bends < 0, -1, 1).astype(np.float32)))
+    if pairs := list_pairs(columns):
+        one, other = (ops.take(scaled, side, axis=1) for side in np.transpose(pairs))
+        parts.append(ops.clip(one, -MAX_FACTOR, MAX_FACTOR) * ops.clip(other, -MAX_FACTOR, MAX_FACTOR) * PAIR_SCALE)
+    return parts
 
 
 def _build_encoder(weights: Weights, length: int) -> Any:
