@@ -18,7 +18,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from time import monotonic
 from typing import Final
 
@@ -174,28 +174,43 @@ def shown(
         yield note or (lambda _: None)
         return
     display = Display(note, task, _CURRENT.before)
-    ended = threading.Event()
-
-    def tick() -> None:
-        while not ended.wait(TICK_SECONDS):
-            display.tick()
-
     _CURRENT.display = display
-    thread = threading.Thread(target=tick, name=THREAD, daemon=True)
-    thread.start()
     began = monotonic()
     try:
-        yield display.note
+        with _refreshing(display, display.tick):
+            yield display.note
     finally:
-        ended.set()
-        thread.join()
-        display.clear()
         # A build in the middle of reading does not count as time of that reading.
         if _CURRENT.reading is not None:
             _CURRENT.reading.leave_out(monotonic() - began)
         _CURRENT.display = None
         # The next build continues this display's time only if the task's file has begun a phase.
         _CURRENT.before = display if is_continued and display.phase else None
+
+
+def showing_time(note: Callable[[str], None], work: str, remark: str) -> AbstractContextManager[None]:
+    """Show how long the block has taken, for work in other processes, whose share is not known."""
+    display = Display(note, "")
+    return _refreshing(display, lambda: display.show(work, remark))
+
+
+@contextmanager
+def _refreshing(display: Display, refresh: Callable[[], None]) -> Iterator[None]:
+    """Call `refresh` from a background thread during the block, and then clear the display."""
+    ended = threading.Event()
+
+    def tick() -> None:
+        while not ended.wait(TICK_SECONDS):
+            refresh()
+
+    thread = threading.Thread(target=tick, name=THREAD, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+        display.clear()
 
 
 @contextmanager

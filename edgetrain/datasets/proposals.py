@@ -294,6 +294,8 @@ def _format_steps(survey: TableSurvey, network: Network, *, knows_rows: bool) ->
         settings += _format_run_defaults(survey, network, has_fedsgd=has_fedsgd)
     else:
         dp_sgd = DpSgd.for_many_inputs() if survey.columns.text_inputs else DpSgd.for_columns(len(survey.classes))
+        if survey.encoder is not None:
+            dp_sgd = DpSgd.for_features(has_numbers=survey.is_one_number)
         settings += format_private_defaults(_list_local_defaults(network), dp_sgd)
         names.append("DpSgd")
     if has_rare_classes(survey.counts) and not survey.columns.text_inputs:

@@ -61,7 +61,8 @@ class Layout:
 
 def find_columns(spec: TaskSpec) -> "Columns | None":
     """Return a task's columns if the layers that learn get exactly as many inputs as these give; otherwise None."""
-    if spec.input_spec.columns is None:
+    # An encoder's features may be as many as its inputs by chance.
+    if spec.input_spec.columns is None or (spec.token_inputs and spec.features is not None):
         return None
     # Imported here, so that the functions of other runs start without the readers of tables.
     from edgetrain.inputs.tables.columns import Columns

@@ -6,8 +6,9 @@ code, and a *learner*, such as boosted trees, computes its model from sums.
 """
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
+from edgetrain.common.phases import showing_time
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts import EvaluatedRound, PublishedModel
 from edgetrain.models.evaluation.declines import Measured, list_candidates
@@ -48,9 +49,12 @@ def execute_rounds(
     )
     # The results of the rounds to which the run may go back.
     candidates: dict[int, Measured] = {}
-    with workers as (train, measure), reporter.counting("rounds") as count:
+    with workers as (train, measure), reporter.counting("rounds") as count, ExitStack() as first_round:
+        if run.built.spec.token_inputs:
+            first_round.enter_context(showing_time(reporter.note, "Round 1", "encoding the texts, which is done once"))
 
         def report_round(evaluated: EvaluatedRound) -> None:
+            first_round.close()
             record = read_run_record(stores.runs, run.run_id)
             number = evaluated.closed.round
             count(number, record.input.rounds)

@@ -38,12 +38,12 @@ def find_dp_sgd(spec: TaskSpec) -> DpSgd | None:
         return of_task
     if spec.format == 1:
         return choose_format_1_dp_sgd(spec)
+    # Without a table, or behind a sentence encoder, the layer gets the features of a frozen network.
+    if spec.input_spec.columns is None or spec.token_inputs:
+        return DpSgd.for_features(has_numbers=spec.kind == "regression")
     if spec.text_inputs:
         return DpSgd.for_many_inputs()
-    if spec.input_spec.columns is not None:
-        return DpSgd.for_columns(0 if spec.kind == "regression" else len(spec.labels), is_linear=True)
-    # Without a table, the layer gets the features of a frozen network. `has_numbers` means that its labels are numbers.
-    return DpSgd.for_features(has_numbers=spec.kind == "regression")
+    return DpSgd.for_columns(0 if spec.kind == "regression" else len(spec.labels), is_linear=True)
 
 
 def replace_linear(spec: TaskSpec) -> TaskSpec:
