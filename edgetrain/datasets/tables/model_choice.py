@@ -111,7 +111,9 @@ def _choose_for_text(
     if named is None:
         why += f" (use --model {' or '.join(one for one in TEXT_MODELS if one != name)} to change it)"
     # Public values are given for private runs, and those that protect whole clients take no learner.
-    may_solve = not is_public and not has_code(network_reason, "needs_steps", "deployed_network")
+    needs_steps = is_public or has_code(network_reason, "needs_steps")
+    has_steps = deployed is not None and (deployed.code, deployed.subject) == ("deployed_network", name)
+    may_solve = not (needs_steps or has_steps)
     return ModelChoice(name, f"The model is {name}, {describe_network(name)}{why}.", may_solve=may_solve)
 
 

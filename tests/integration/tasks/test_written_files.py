@@ -56,7 +56,8 @@ def write_meter(folder):
 
 #: A generated task's name -> the format of its data, their writer, further data options, and `--model`.
 GENERATED = {
-    "tables_classes": ("csv", write_table, {"text_column": ["remark"]}, None),
+    "tables_classes": ("csv", write_table, {"text_column": ["remark"]}, "hashing"),
+    "tables_text": ("csv", write_table, {"text_column": ["remark"]}, "minilm"),
     "tables_numbers": ("csv", write_table, {"label_column": "wear"}, "network"),
     "tables_trees": ("csv", write_table, {}, "trees"),
     "logs_motion": ("csv", data_kinds.logs, {"window": "1s"}, None),

@@ -53,7 +53,7 @@ CASES = {
         formats=("onnx",),
         learner="regression",
     ),
-    "text": Case("tables", planted.write_table, {"text_column": "remark"}, NETWORK, formats=("keras",)),
+    "text": Case("tables", planted.write_table, {"text_column": "remark"}, TABLE_NETWORK, formats=("keras",)),
     "personal-network": Case("tables", planted.write_own_rule, {}, {**TABLE_NETWORK, "personal": True}, formats=()),
     "personal-trees": Case(
         "tables", planted.write_own_rule, {}, {**TREES, "personal": True}, formats=(), learner="trees"

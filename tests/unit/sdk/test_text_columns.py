@@ -142,7 +142,7 @@ def test_public_values_need_nothing_for_text():
     task = generate(text_column="note", classes="ham,spam")
     assert (task.task_origin.kind, columns_of(task).columns) == ("public", (Text("note"),))
     options = DataOptions(label_column="label", classes="ham,spam", text_column="note")
-    assert 'Text("note", buckets=4096)' in propose_from_bounds(options).source
+    assert 'Text("note", buckets=4096)' in propose_from_bounds(options, "hashing").source
 
 
 def test_the_generated_network_is_narrow_and_has_no_word_of_the_data():
@@ -160,7 +160,8 @@ def test_more_classes_get_a_wider_network_that_follows_small_gradients(rows, cla
     source = task_source(survey_tables(tables))
     for setting in (f"Dense({width},", f"optimizer_epsilon={epsilon},", f"weight_decay={decay},"):
         assert setting in source
-    public = propose_from_bounds(DataOptions(label_column="label", classes=",".join(names), text_column="note")).source
+    options = DataOptions(label_column="label", classes=",".join(names), text_column="note")
+    public = propose_from_bounds(options, "hashing").source
     assert "Dense(16," in public, "each further weight would get noise in a private run"
     assert f"optimizer_epsilon={epsilon}," in public
 

@@ -252,7 +252,7 @@ def test_trees_get_thresholds_for_the_class_weights_of_an_earlier_file(edit, thr
     [
         ({}, None, "boosted trees (use --model network to change it)"),
         ({}, "trees", "boosted trees, as --model says"),
-        ({"text_column": "remark"}, None, "a network, because there is free text"),
+        ({"text_column": "remark"}, "hashing", "hashing, a small network on hashed words, as --model says"),
         ({"bounds": {"size": (0, 50)}, "classes": ["ok", "worn"]}, None, "a network, which private runs need"),
     ],
 )
