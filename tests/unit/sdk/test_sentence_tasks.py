@@ -185,7 +185,7 @@ LEARNED = {
         {"cost": 500 + 30 * IS_BILLING + 10 * ROWS.heat},
         {"label_column": ["label", "cost"]},
         False,
-        ("cost_r2_score", 0.9),
+        ("label_accuracy", 0.9),
     ),
     "epochs": ({}, {"epochs": 2, "rounds": 5}, False, ("accuracy", 0.95)),
     "private": ({}, {"classes": ["billing", "fault"], "example_epsilon": 8}, False, ("accuracy", 0.9)),

@@ -26,7 +26,8 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
-from edgetrain.inputs.tables.columns import Category, Columns, Number
+from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.sdk.data import task_data
 from edgetrain.sdk.data.client_data import SMALL_TEST, import_clients
 from edgetrain.sdk.data.client_tests import hold_out
@@ -43,6 +44,7 @@ from edgetrain.tasks.example_identity import hash_rows, hold_out_rows
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC
+from tests.helpers.sentences import LENGTH, TOKENIZER
 
 TASK = get_task("digits").changed(x=TensorSpec(name="x", shape=(6,)), x_range=None, labels=("no", "yes"))
 DETECTION = get_task("detection").changed(validation_share=0.2)
@@ -371,6 +373,28 @@ def test_rows_are_recognised_after_the_task_gets_other_columns(federation, tmp_p
     write_record(federation.models, keys.model_file(TASK.name, 1, keys.SPEC_FILE), spec)
     later = with_columns(Columns(Number("n"), Category("kind", ["b", "c", "a"]), Number("gappy", 2.0), Number("more")))
     assert sides(federation, later) == sides(federation, first)
+
+
+def test_rows_with_tokens_are_recognised_without_a_copy_of_the_tokenizer(federation, tmp_path):
+    rows = (f"{n},help {n},{n / 9},{TASK.labels[Y[n]]}" for n in range(300))
+    (tmp_path / "all.csv").write_text("\n".join(["n,note,more,label", *rows]))
+    tokenizer = Tokenizer(TOKENIZER, LENGTH)
+
+    def with_columns(*more, tokenizer=None):
+        columns = Columns(Number("n"), Text("note", 8), *more, tokenizer=tokenizer)
+        task = TASK.changed(columns=columns, x=TensorSpec(name="x", shape=(columns.width,)))
+        return columns, import_clients(federation, task, choose_source(DataOptions(csv=tmp_path), task, 0, SILENT))
+
+    columns, first = with_columns(tokenizer=tokenizer)
+    train(federation, first)
+    spec = SPEC.model_copy(update={"input_spec": InputSpec(columns=columns.to_json())})
+    write_record(federation.models, keys.model_file(TASK.name, 1, keys.SPEC_FILE), spec)
+    (remembered,) = update_history(federation, TASK.name).known.columns
+    assert columns.to_json().keys() - remembered.keys() == {"tokenizer_file"}
+    assert sides(federation, with_columns(Number("more"), tokenizer=tokenizer)[1]) == sides(federation, first)
+    # Tokens have no part in drawing, so the same columns without them get the same sides.
+    _, hashed = with_columns()
+    assert sides(federation, hashed) == sides(federation, first)
 
 
 def test_rows_of_few_categories_keep_their_sides_while_the_task_grows(federation, tmp_path):
