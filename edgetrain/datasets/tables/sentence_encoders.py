@@ -15,8 +15,6 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.datasets.tables.model_choice import TEXT_MODELS, ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
-from edgetrain.inputs.tables.columns import Text, replace_columns
-from edgetrain.inputs.tables.survey import MIN_BUCKETS
 from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.tasks.backbones import tokenizer
 from edgetrain.tasks.pretrained.row_features import count_features
@@ -33,22 +31,14 @@ MIN_TOLD_MINUTES: Final = 1
 
 
 def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
-    """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can.
-
-    Several texts share the room that `Linear` has for hashed words.
-    """
+    """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can."""
     if choice.name not in TEXT_MODELS:
         return survey
     survey = replace(survey, text_model=choice.name)
-    columns = survey.columns
-    if not choice.may_solve or survey.encoder is None:
+    if survey.encoder is None or survey.heads or not choice.may_solve:
         return survey
-    while count_features(columns) > limits.MAX_LINEAR_FEATURES and columns.texts[0].buckets > MIN_BUCKETS:
-        halved = [replace(one, buckets=one.buckets // 2) if isinstance(one, Text) else one for one in columns.columns]
-        columns = replace_columns(columns, halved)
-    has_room = count_features(columns) <= limits.MAX_LINEAR_FEATURES
-    is_one_layer = not survey.heads and len(survey.classes or survey.flags) <= limits.MAX_LINEAR_OUTPUTS
-    return replace(survey, columns=columns, is_solved=True) if has_room and is_one_layer else survey
+    has_room = len(survey.classes or survey.flags) <= limits.MAX_LINEAR_OUTPUTS
+    return replace(survey, is_solved=has_room and count_features(survey.columns) <= limits.MAX_LINEAR_FEATURES)
 
 
 def explain_texts(survey: TableSurvey) -> list[str]:

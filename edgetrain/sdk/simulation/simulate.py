@@ -119,7 +119,8 @@ def simulate(
         model: One of the task's models. Default: the first; for `detection`, the one that suits the images.
             For a new task from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound:
             `whisper` or `small`; from tables, DataFrames or arrays: `trees` or `network`.
-            These get trees, unless they have free text or public values, or an option needs a network.
+            These get trees, unless they have public values, or an option needs a network.
+            With free text: `minilm`, which is the default, `multilingual` or `hashing`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default:
             usually `fedavg`.

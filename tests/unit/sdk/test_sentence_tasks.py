@@ -1,6 +1,5 @@
 """Tasks that `--text-column` generates with a sentence encoder, here a tiny one."""
 
-import json
 from pathlib import Path
 
 import numpy as np
@@ -17,7 +16,6 @@ from edgetrain.errors import HubUnavailable, TaskInvalid, UsageError
 from edgetrain.federated.scaling.layout import find_layout
 from edgetrain.inputs.tables.decoding import GAP, TOKENS, decode_row
 from edgetrain.inputs.tables.matching import match_columns
-from edgetrain.sdk.data.side_history import read_history
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.server.validation.private_defaults import find_dp_sgd
@@ -83,7 +81,11 @@ def test_the_models_for_text(model, name, has_encoder):
 
 @pytest.mark.parametrize(
     ("options", "is_solved"),
-    [(("--sample", "rows.csv", *PUBLIC), True), (("--sample", "rows.csv", "--public", *PUBLIC), False), (PUBLIC, False)],
+    [
+        (("--sample", "rows.csv", *PUBLIC), True),
+        (("--sample", "rows.csv", "--public", *PUBLIC), False),
+        (PUBLIC, False),
+    ],
 )
 def test_a_task_for_owners_is_solved_unless_it_is_for_private_runs(options, is_solved):
     run_command("tasks", "new", "notes", *options, "--model", "minilm")
@@ -132,8 +134,8 @@ def test_pairs_are_of_two_columns_and_the_narrow_ones_come_first(monkeypatch):
 
 
 @pytest.mark.tensorflow
-def test_several_texts_fit_the_solved_layer(monkeypatch):
-    task, _ = generate(ROWS.assign(title=TOPICS, body=ROWS.note), text_column=["note", "title", "body"])
+def test_the_solved_layer_gets_the_counted_features(monkeypatch):
+    task, _ = generate()
     spec = build_program(task).spec
     monkeypatch.setattr(row_features, "WIDTH", WIDTH)
     assert spec.is_solved
@@ -142,8 +144,9 @@ def test_several_texts_fit_the_solved_layer(monkeypatch):
     assert (find_layout(spec).size, find_dp_sgd(spec)) == (spec.seen.size, DpSgd.for_features(has_numbers=False))
 
 
-def test_too_many_classes_for_the_learner_are_trained_by_steps(monkeypatch):
-    monkeypatch.setattr(limits, "MAX_LINEAR_OUTPUTS", 1)
+@pytest.mark.parametrize("limit", ["MAX_LINEAR_OUTPUTS", "MAX_LINEAR_FEATURES"])
+def test_a_layer_that_is_too_large_for_the_learner_is_trained_by_steps(monkeypatch, limit):
+    monkeypatch.setattr(limits, limit, 1)
     generate()
     assert describe_file() == (True, False)
 
@@ -182,8 +185,8 @@ LEARNED = {
         ("accuracy", 0.9),
     ),
     "heads": (
-        {"cost": 500 + 30 * IS_BILLING + 10 * ROWS.heat},
-        {"label_column": ["label", "cost"]},
+        {"cost": 500 + 30 * IS_BILLING + 10 * ROWS.heat, "title": "help"},
+        {"label_column": ["label", "cost"], "text_column": ["note", "title"]},
         False,
         ("label_accuracy", 0.9),
     ),
