@@ -294,7 +294,7 @@ def _format_steps(survey: TableSurvey, network: Network, *, knows_rows: bool) ->
         settings += _format_run_defaults(survey, network, has_fedsgd=has_fedsgd)
     else:
         dp_sgd = DpSgd.for_many_inputs() if survey.columns.text_inputs else DpSgd.for_columns(len(survey.classes))
-        if survey.encoder is not None:
+        if not network.widths:
             dp_sgd = DpSgd.for_features(has_numbers=survey.is_one_number)
         settings += format_private_defaults(_list_local_defaults(network), dp_sgd)
         names.append("DpSgd")
@@ -323,7 +323,7 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     if survey.heads:
         return format_head_model(survey.heads, first, [f"layers.Dense({', '.join(arguments)})" for arguments in hidden])
     last = ["1" if survey.is_one_number else "len(labels)"]
-    if survey.encoder is not None:
+    if not hidden:
         last.append('kernel_initializer="zeros"')
     if hidden and (l1 or l2):
         modules.append("regularizers")
@@ -359,7 +359,8 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
 
 def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
     """Return the largest network for which the tables have enough rows and classes; for private runs the smallest."""
-    if survey.encoder is not None:
+    # Public bounds give only a rough scale. A private run refines it for a hidden layer, but not for the products.
+    if survey.encoder is not None and (knows_rows or not survey.columns.locate_numbers()):
         return ON_ENCODER
     networks = TEXT_NETWORKS if survey.columns.text_inputs else NETWORKS
     network = networks[0]

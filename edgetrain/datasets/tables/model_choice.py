@@ -110,11 +110,12 @@ def _choose_for_text(
             return ModelChoice(HASHING, f"{remedy} {instead}")
     if named is None:
         why += f" (use --model {' or '.join(one for one in TEXT_MODELS if one != name)} to change it)"
+    what = describe_network(name) if name == HASHING else f"which learns from {BACKBONES[name].description}"
     # Public values are given for private runs, and those that protect whole clients take no learner.
     needs_steps = is_public or has_code(network_reason, "needs_steps")
     has_steps = deployed is not None and (deployed.code, deployed.subject) == ("deployed_network", name)
     may_solve = not (needs_steps or has_steps)
-    return ModelChoice(name, f"The model is {name}, {describe_network(name)}{why}.", may_solve=may_solve)
+    return ModelChoice(name, f"The model is {name}, {what}{why}.", may_solve=may_solve)
 
 
 def check_trees(survey: TableSurvey, choice: ModelChoice) -> None:

@@ -15,9 +15,9 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.datasets.tables.model_choice import TEXT_MODELS, ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.inputs.tables.row_features import count_features
 from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.tasks.backbones import tokenizer
-from edgetrain.tasks.pretrained.row_features import count_features
 from edgetrain.tasks.pretrained.table import MINILM, MULTILINGUAL
 
 #: A word of at least four letters that is no part of a code, an address, a hashtag or a user's name.

@@ -71,9 +71,24 @@ def find_columns(spec: TaskSpec) -> "Columns | None":
     return columns if spec.seen.shape == (columns.width,) else None
 
 
+def _locate_behind_encoder(spec: TaskSpec) -> Int64:
+    """Return where a network with a hidden layer gets a table's numbers among the features of a sentence encoder."""
+    # A single layer has a kernel and a bias, and learns more if all its features are centred.
+    if not spec.token_inputs or spec.features is None or len(spec.weights) <= 2:
+        return np.arange(0)
+    from edgetrain.inputs.tables.columns import Columns
+    from edgetrain.inputs.tables.row_features import count_features
+
+    columns = Columns.of_json(spec.input_spec.columns or {})
+    first = spec.seen.size - count_features(columns, text_width=0)
+    return first + np.array([*columns.locate_numbers()] if first >= 0 else [], np.int64)
+
+
 def find_layout(spec: TaskSpec) -> Layout:
     """Return the layout of a task. Categories, dates and words are between -1 and 1 already, and stay as they are."""
     labels = spec.y[0].size if spec.kind == "regression" else 0
+    if len(places := _locate_behind_encoder(spec)):
+        return Layout(places, np.zeros(len(places)), np.ones(len(places)), np.arange(0), labels, has_columns=True)
     if (columns := find_columns(spec)) is None:
         # Without columns, all inputs are scaled. None has a gap, and they are taken as they are: mean 0, deviation 1.
         size = spec.seen.size
@@ -81,11 +96,11 @@ def find_layout(spec: TaskSpec) -> Layout:
         return Layout(np.arange(size), np.zeros(size), np.ones(size), np.arange(0), labels, has_silence=has_silence)
     # `numbers` maps the position of an input to its column of numbers.
     numbers = columns.locate_numbers()
-    places = [*numbers]
+    places = np.array([*numbers], np.int64)
     gapped = [position for position, column in enumerate(numbers.values()) if column.gaps]
     means = np.array(columns.means)[places]
     deviations = np.sqrt(columns.variances)[places]
     if spec.features is not None:  # the frozen layers have normalised them
         means = np.zeros_like(means)
         deviations = np.ones_like(deviations)
-    return Layout(np.array(places, np.int64), means, deviations, np.array(gapped, np.int64), labels, has_columns=True)
+    return Layout(places, means, deviations, np.array(gapped, np.int64), labels, has_columns=True)

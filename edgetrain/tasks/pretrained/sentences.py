@@ -19,8 +19,8 @@ from keras import Input, Model, layers, ops
 from edgetrain.common.array_types import Float32
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.row_features import BENDS, MAX_FACTOR, PAIR_SCALE, list_pairs
 from edgetrain.tasks.pretrained.kernel_grids import MAX_LEVEL
-from edgetrain.tasks.pretrained.row_features import BENDS, MAX_FACTOR, PAIR_SCALE, list_pairs
 from edgetrain.tasks.pretrained.table import Backbone
 
 HEADS: Final = 12

@@ -174,10 +174,7 @@ def test_central_training_gets_a_network(monkeypatch):
         (("--sample", "pumps.csv", "--model", "network"), "network"),
         (("--sample", "pumps.csv", "--public"), "network"),
         (("--sample", "pumps.csv", "--public", "--model", "trees"), "trees"),
-        (
-            ("--sample", "pumps.csv", "--label-column", "state", "--text-column", "shake", "--model", "network"),
-            "network",
-        ),
+        (("--sample", "pumps.csv", *BOUNDS[:2], "--text-column", "shake", "--model", "network"), "network"),
         (BOUNDS, "network"),
         ((*BOUNDS, "--model", "network"), "network"),
         ((*BOUNDS, "--model", "trees"), "trees"),

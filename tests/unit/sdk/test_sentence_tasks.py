@@ -14,6 +14,7 @@ from edgetrain.contracts import DpSgd
 from edgetrain.datasets.tables import sentence_encoders
 from edgetrain.errors import HubUnavailable, TaskInvalid, UsageError
 from edgetrain.federated.scaling.layout import find_layout
+from edgetrain.inputs.tables import row_features
 from edgetrain.inputs.tables.decoding import GAP, TOKENS, decode_row
 from edgetrain.inputs.tables.matching import match_columns
 from edgetrain.sdk.deployment import Deployment
@@ -22,7 +23,6 @@ from edgetrain.server.validation.private_defaults import find_dp_sgd
 from edgetrain.tables import Category, Columns, Number, Text
 from edgetrain.tasks.base import columns_of
 from edgetrain.tasks.compiler.building import build_program
-from edgetrain.tasks.pretrained import row_features
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.folder_deployment import FolderDeployment
 from tests.helpers.fakes.hub import Hub
@@ -82,13 +82,13 @@ def test_the_models_for_text(model, name, has_encoder):
 @pytest.mark.parametrize(
     ("options", "is_solved"),
     [
-        (("--sample", "rows.csv", *PUBLIC), True),
-        (("--sample", "rows.csv", "--public", *PUBLIC), False),
-        (PUBLIC, False),
+        (("--sample", "rows.csv"), True),
+        (("--sample", "rows.csv", "--public"), False),
+        ((), False),
     ],
 )
 def test_a_task_for_owners_is_solved_unless_it_is_for_private_runs(options, is_solved):
-    run_command("tasks", "new", "notes", *options, "--model", "minilm")
+    run_command("tasks", "new", "notes", *options, *PUBLIC, "--model", "minilm")
     assert describe_file() == (True, is_solved)
 
 
@@ -134,12 +134,11 @@ def test_pairs_are_of_two_columns_and_the_narrow_ones_come_first(monkeypatch):
 
 
 @pytest.mark.tensorflow
-def test_the_solved_layer_gets_the_counted_features(monkeypatch):
+def test_the_solved_layer_gets_the_counted_features():
     task, _ = generate()
     spec = build_program(task).spec
-    monkeypatch.setattr(row_features, "WIDTH", WIDTH)
     assert spec.is_solved
-    assert spec.seen.size == row_features.count_features(columns_of(task))
+    assert spec.seen.size == row_features.count_features(columns_of(task), WIDTH)
     # A private run scales the features, and never the ids of tokens.
     assert (find_layout(spec).size, find_dp_sgd(spec)) == (spec.seen.size, DpSgd.for_features(has_numbers=False))
 
@@ -204,6 +203,18 @@ def test_the_default_learns(changes, arguments, is_solved, floor):
     metric, least = floor
     assert result.run.model.metrics[metric] > least
     assert ("class_thresholds = " in Path("notes.py").read_text()) == (metric == "balanced_accuracy")
+
+
+@pytest.mark.tensorflow
+def test_a_private_task_with_numbers_has_a_hidden_layer_and_scales_them():
+    run_command("tasks", "new", "notes", *PUBLIC, "--bounds", "heat=0:40")
+    task = get_task("notes.py")
+    columns = columns_of(task)
+    spec = build_program(task).spec
+    assert [one.shape for one in spec.weights[1::2]] == [(16,), (2,)]
+    features = np.asarray(backbones.minilm(columns)(columns.encode(ROWS[:3])))
+    heat = (ROWS.heat[:3] - columns.columns[0].mean) / columns.columns[0].deviation
+    np.testing.assert_allclose(features[:, find_layout(spec).places], heat.to_frame(), rtol=1e-4)
 
 
 @pytest.mark.tensorflow

@@ -1,7 +1,8 @@
-"""Which features a sentence encoder's backbone gives for a table's row. `sentences.py` builds its layers.
+"""Which features a sentence encoder's backbone gives for a table's row.
 
 They are those of each text, the standardised inputs that are not tokens, the bends of the numbers, and the products of
 pairs of inputs. With the last two, a linear layer learns what would otherwise need a hidden one (ADR 54).
+`tasks/pretrained/sentences.py` builds the layers.
 """
 
 from itertools import chain, combinations, islice, product
@@ -37,7 +38,8 @@ def list_pairs(columns: Columns) -> list[tuple[int, int]]:
     return [*islice(chain.from_iterable(product(one, other) for one, other in ordered), MAX_PAIRS)]
 
 
-def count_features(columns: Columns) -> int:
+def count_features(columns: Columns, text_width: int = WIDTH) -> int:
     """Return how many features the backbone gives for these columns, whether or not they have a tokenizer yet."""
     others = columns.width - columns.token_inputs
-    return WIDTH * len(columns.texts) + others + len(BENDS) * len(columns.locate_numbers()) + len(list_pairs(columns))
+    bends = len(BENDS) * len(columns.locate_numbers())
+    return text_width * len(columns.texts) + others + bends + len(list_pairs(columns))
