@@ -85,6 +85,7 @@ class Network:
     decay: float = 1.0
     fedsgd_decay: float = 1.0
     activation: str = "relu"
+    fedsgd_rate: float = FedSgd().server_learning_rate
 
 
 #: The networks in the order of their `rows`. The measurements are in benchmarks/README.md#public-tables.
@@ -98,9 +99,18 @@ TEXT_NETWORKS: Final = (
     Network(0, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.5, decay=0.2, fedsgd_decay=2 / 3),
     Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7, decay=0.2, fedsgd_decay=2 / 3),
 )
-#: The last layer on a sentence encoder, if it is trained by steps.
+#: The last layer on a sentence encoder, if it is trained by steps. Its weights have further to go than a network's.
 ON_ENCODER: Final = Network(
-    0, (), steps=20, batch=32, learning_rate=0.02, momentum=0.7, epsilon=1e-4, decay=0.2, fedsgd_decay=0.1
+    0,
+    (),
+    steps=20,
+    batch=32,
+    learning_rate=0.02,
+    momentum=0.7,
+    epsilon=1e-4,
+    decay=0.2,
+    fedsgd_decay=0.1,
+    fedsgd_rate=0.3,
 )
 #: For free text with many classes: the fewest classes -> the hidden units.
 TEXT_WIDTHS: Final = {6: 64, 32: 128}
@@ -474,7 +484,7 @@ def _format_run_defaults(survey: TableSurvey, network: Network, *, has_fedsgd: b
         factor = 2.0
         rounds = rounds // 2
     decay = float(f"{min(factor * FEDSGD_DECAY / survey.rows, MAX_FEDSGD_DECAY):.2g}")
-    fedsgd = FedSgd(rounds=rounds, weight_decay=decay)
+    fedsgd = FedSgd(rounds=rounds, server_learning_rate=network.fedsgd_rate, weight_decay=decay)
     fields = "".join(f"        {name}={value!r},\n" for name, value in fedsgd.model_dump().items())
     listed = "".join(f"    {line},\n" for line in usual)
     return f"""run_defaults = RunDefaults(

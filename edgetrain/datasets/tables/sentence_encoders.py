@@ -23,7 +23,7 @@ from edgetrain.tasks.pretrained.table import MINILM, MULTILINGUAL
 #: A word of at least four letters that is no part of a code, an address, a hashtag or a user's name.
 LONG_WORD: Final = re.compile(r"(?<![\w@#/.])[^\W\d_]{4,}(?![\w/@])")
 #: Text is not English if the English encoder has a token for less than this share of its long words.
-MIN_ENGLISH_SHARE: Final = 0.65
+MIN_ENGLISH_SHARE: Final = 0.55
 #: The milliseconds in which one core encodes a token, by the encoder's name.
 TOKEN_MILLISECONDS: Final = {MINILM.name: 0.25, MULTILINGUAL.name: 0.5}
 #: The user is told how long encoding takes if it is at least this many minutes.

@@ -187,7 +187,7 @@ LEARNED = {
         {"cost": 500 + 30 * IS_BILLING + 10 * ROWS.heat, "title": "help"},
         {"label_column": ["label", "cost"], "text_column": ["note", "title"]},
         False,
-        ("label_accuracy", 0.9),
+        ("label_accuracy_share", 0.9),
     ),
     "epochs": ({}, {"epochs": 2, "rounds": 5}, False, ("accuracy", 0.95)),
     "private": ({}, {"classes": ["billing", "fault"], "example_epsilon": 8}, False, ("accuracy", 0.9)),
