@@ -104,7 +104,7 @@ def test_large_tables_get_fewer_buckets_or_are_refused():
     with pytest.raises(DataFileInvalid, match="expected at most 8,192 rows"):
         Columns(Text("note", 65_536)).encode(convert_to_table("rows", pd.DataFrame({"note": ["a"] * 8193})))
     with pytest.raises(ValueError, match="buckets=0"):
-        Text("note", 0)
+        Columns(Text("note", 0))
 
 
 def test_requests_are_bounded_and_rounds_need_the_feature():
