@@ -41,7 +41,7 @@ def main() -> None:
     tokenizer = Tokenizer.from_file(hf_hub_download(REPOSITORY, "tokenizer.json", revision=REVISION)).compile()
     train, test = (pd.read_csv(f"{name}.csv", keep_default_na=False) for name in ("train", "test"))
     # Many classes need a weak penalty, and few noisy ones a stronger one.
-    model = LogisticRegression(C=100 if train["label"].nunique() > 10 else 3, max_iter=1000)
+    model = LogisticRegression(alpha=0.01 if train["label"].nunique() > 10 else 0.3, max_iter=1000)
     model.fit(encode([*train["text"]], tokenizer, session), train["label"])
     began = time.process_time()
     x = encode([*test["text"]], tokenizer, session)

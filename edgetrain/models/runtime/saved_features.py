@@ -16,9 +16,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
 
-from edgetrain.common.scratch_folders import is_scratch
-from edgetrain.common.whole_files import replace_file
-
 #: The size of the CRC-32 at the start of each file.
 CHECKSUM_BYTES: Final = 4
 #: A process measures the cache again whenever it has added this fraction of its size, because others write to it, too.
@@ -82,7 +79,8 @@ class SavedFeatures:
                 self._room = self._make_room(max(size, int(MEASURED_SHARE * self._most_bytes)))
                 self._is_full = self._room < size
             if not self._is_full:
-                replace_file(self._folder / key.hex(), (_checksum(values), values), is_cache=True)
+                # A reader takes an unfinished file for a damaged one, so no rename is needed.
+                (self._folder / key.hex()).write_bytes(_checksum(values) + values)
                 self._room -= size
         except OSError:  # the disk is full, or the folder was deleted
             self._is_full = True
@@ -95,8 +93,7 @@ class SavedFeatures:
         """
         files = []
         for file in self._folder.parent.glob("*/*"):
-            # A scratch folder belongs to an unfinished write.
-            if is_scratch(file.name):
+            if file.is_dir():
                 continue
             with suppress(FileNotFoundError):  # another process has deleted or renamed it
                 status = file.stat()

@@ -355,7 +355,9 @@ class TrainingProgram:
         # each thread if that is more.
         fitting = limits.KEPT_FEATURES_BYTES // (4 * self.spec.seen.size * self.spec.program_batch)
         seen = self._features.of(x)
-        step = min(INFERRED_AT_ONCE, max(fitting, self.threads)) * self.spec.program_batch
+        # Texts are batched by their length, which needs many of them.
+        most = len(x) if self.spec.token_inputs else INFERRED_AT_ONCE
+        step = min(most, max(fitting, self.threads)) * self.spec.program_batch
         answers = np.empty((len(x), *self._answer), np.float32)
         for rows in np.split(np.arange(len(x)), range(step, len(x), step)):
             answers[rows] = self._engine.infer(arrays, seen(rows))

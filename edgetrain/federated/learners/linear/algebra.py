@@ -7,6 +7,7 @@ The server uses this to fit models to the clients' sums. `fitting.py` solves rid
 the trees' linear start and regressions use `invert`.
 """
 
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
@@ -63,31 +64,12 @@ class RidgeSystem:
     """
 
     def __init__(self, matrix: Float64, right: Float64) -> None:
-        # `rest` is the lower right part of the matrix that is not tridiagonal yet. `_right` is reflected along with it.
-        rest = matrix.copy()
+        self._diagonal, self._beside, self._normals = _make_tridiagonal(
+            np.asarray(matrix, float).tobytes(), len(matrix)
+        )
         self._right = right.copy()
-        #: The tridiagonal matrix. `_beside[i]` is the entry that joins the rows i - 1 and i, and is 0 at both ends.
-        self._diagonal = np.zeros(len(rest))
-        self._beside = np.zeros(len(rest) + 1)
-        #: The normal vector of each step's reflection. It applies to the last `len(normal)` rows.
-        self._normals: list[Float64] = []
-        noise = NOISE * rest.diagonal().sum()
-        # Few examples give a matrix of low rank. The loop then ends early, and the remaining entries count as 0.
-        while len(rest) and rest.diagonal().sum() > noise:
-            index = len(self._normals)
-            self._diagonal[index] = rest[0, 0]
-            # Each step reflects the first row's entries right of the diagonal, so that only the first of them remains.
-            # The sign of that entry is chosen so that the subtraction below does not cancel, and `normal` is scaled to
-            # a squared length of 2 (see `_reflect`).
-            normal = rest[0, 1:].copy()
-            rest = rest[1:, 1:]
-            if length := np.sqrt((normal * normal).sum()):
-                self._beside[index + 1] = -np.copysign(length, normal[0])
-                normal[0] -= self._beside[index + 1]
-                normal /= np.sqrt(length * abs(normal[0]))
-                _reflect_both_sides(rest, normal)
-                _reflect(self._right[index + 1 :], normal)
-            self._normals.append(normal)
+        for normal in self._normals:
+            _reflect(self._right[len(right) - len(normal) :], normal)
 
     def measure_fits(self, penalties: Float64) -> tuple[Float64, Float64]:
         """Return the degrees of freedom, [penalties, 1], and how much x lowers the squared error, [penalties, columns].
@@ -133,6 +115,37 @@ class RidgeSystem:
         for normal in reversed(self._normals):
             _reflect(x[size - len(normal) : size], normal)
         return x[:size]
+
+
+# The rounds that refine a layer mostly have the same matrix.
+@lru_cache(maxsize=1)
+def _make_tridiagonal(matrix: bytes, size: int) -> tuple[Float64, Float64, list[Float64]]:
+    """Return a tridiagonal matrix's diagonal, the entries beside it, and the normal vector of each reflection.
+
+    `beside[i]` joins the rows i - 1 and i, and is 0 at both ends. A reflection applies to the last `len(normal)` rows.
+    """
+    # `rest` is the lower right part of the matrix that is not tridiagonal yet.
+    rest = np.frombuffer(matrix).reshape(size, size).copy()
+    diagonal = np.zeros(size)
+    beside = np.zeros(size + 1)
+    normals: list[Float64] = []
+    noise = NOISE * rest.diagonal().sum()
+    # Few examples give a matrix of low rank. The loop then ends early, and the remaining entries count as 0.
+    while len(rest) and rest.diagonal().sum() > noise:
+        index = len(normals)
+        diagonal[index] = rest[0, 0]
+        # Each step reflects the first row's entries right of the diagonal, so that only the first of them remains.
+        # The sign of that entry is chosen so that the subtraction below does not cancel, and `normal` is scaled to
+        # a squared length of 2 (see `_reflect`).
+        normal = rest[0, 1:].copy()
+        rest = rest[1:, 1:]
+        if length := np.sqrt((normal * normal).sum()):
+            beside[index + 1] = -np.copysign(length, normal[0])
+            normal[0] -= beside[index + 1]
+            normal /= np.sqrt(length * abs(normal[0]))
+            _reflect_both_sides(rest, normal)
+        normals.append(normal)
+    return diagonal, beside, normals
 
 
 def _reflect(columns: Float64, normal: Float64) -> None:
