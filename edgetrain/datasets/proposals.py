@@ -201,7 +201,7 @@ def task_source(
     if survey.columns.quick_draws or (survey.rows >= MANY_ROWS and origin.kind == "clients" and not survey.is_sample):
         lines.append("quick_draws=True")
     if survey.encoder is not None:
-        lines.append(f"tokenizer=edgetrain.backbones.tokenizer({quote_text(survey.encoder.name)})")
+        lines.append(f"tokenizer=edgetrain.backbones.tokenizer({quote_text(survey.encoder)})")
     listed = "".join(f"    {line},\n" for line in lines)
     if any(isinstance(one, Date) and TREND in one.parts for one in survey.columns.columns):
         listed = f"    # A date's mean and deviation are in years, counted from {START.year}.\n{listed}"
@@ -329,7 +329,7 @@ def _format_model(survey: TableSurvey, network: Network) -> str:
     hidden = [[str(width), f'activation="{network.activation}"'] for width in network.widths]
     first = "layers.Normalization(mean=columns.means, variance=columns.variances)"
     if survey.encoder is not None:
-        first = f"edgetrain.backbones.{survey.encoder.name}(columns)"
+        first = f"edgetrain.backbones.{survey.encoder}(columns)"
     if survey.heads:
         return format_head_model(survey.heads, first, [f"layers.Dense({', '.join(arguments)})" for arguments in hidden])
     last = ["1" if survey.is_one_number else "len(labels)"]

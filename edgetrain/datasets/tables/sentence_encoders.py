@@ -18,7 +18,7 @@ from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.inputs.tables.row_features import count_features
 from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.tasks.backbones import tokenizer
-from edgetrain.tasks.pretrained.table import MINILM, MULTILINGUAL
+from edgetrain.tasks.pretrained.table import HASHING, MINILM, MULTILINGUAL
 
 #: A word of at least four letters that is no part of a code, an address, a hashtag or a user's name.
 LONG_WORD: Final = re.compile(r"(?<![\w@#/.])[^\W\d_]{4,}(?![\w/@])")
@@ -34,7 +34,7 @@ def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
     """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can."""
     if choice.name not in TEXT_MODELS:
         return survey
-    survey = replace(survey, text_model=choice.name)
+    survey = replace(survey, text_model=choice.name, encoder=None if choice.name == HASHING else choice.name)
     if survey.encoder is None or survey.heads or not choice.may_solve:
         return survey
     has_room = len(survey.classes or survey.flags) <= limits.MAX_LINEAR_OUTPUTS
@@ -49,7 +49,7 @@ def explain_texts(survey: TableSurvey) -> list[str]:
             "More `buckets` tell more words apart, and take more memory."
             for one in survey.columns.texts
         ]
-    own = tokenizer(survey.encoder.name)
+    own = tokenizer(survey.encoder)
     cut = []
     foreign = []
     tokens = 0.0
@@ -59,7 +59,7 @@ def explain_texts(survey: TableSurvey) -> list[str]:
         tokens += survey.rows * lengths.mean()
         if share := (lengths > own.length).mean():
             cut.append(f"about {max(round(100 * share), 1)} % of those in {name}")
-        if survey.encoder is MINILM and not _is_english(texts, own):
+        if survey.encoder == MINILM.name and not _is_english(texts, own):
             foreign.append(name)
     reasons = [
         f"The encoder reads the first {own.length} tokens of a text{f', which cuts {listed(cut)}' if cut else ''}. "
@@ -67,7 +67,7 @@ def explain_texts(survey: TableSurvey) -> list[str]:
     ]
     if foreign:
         reasons.append(f"The text in {listed(foreign)} does not look English, so try --model {MULTILINGUAL.name}.")
-    minutes = tokens * TOKEN_MILLISECONDS[survey.encoder.name] / 60_000
+    minutes = tokens * TOKEN_MILLISECONDS[survey.encoder] / 60_000
     if minutes >= MIN_TOLD_MINUTES and not survey.is_sample:
         reasons.append(f"Encoding all texts takes one core about {minutes:,.0f} min, and later runs reuse the result.")
     return reasons

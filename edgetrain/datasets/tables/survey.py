@@ -60,7 +60,6 @@ from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.tags import count_cells, count_tags
 from edgetrain.inputs.tables.values import for_gaps
 from edgetrain.notes import Note, has_code
-from edgetrain.tasks.pretrained.table import BACKBONES, Backbone
 
 #: In fewer rows, a column may equal the label by chance.
 MIN_COPIED_ROWS: Final = 30
@@ -138,14 +137,11 @@ class TableSurvey:
     event: EventColumn | None = None
     #: Some texts of each column of free text that has any. They never belong in a task's file.
     text_samples: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    #: The task's model, if it is one of those for free text, and whether `Linear` solves its last layer.
+    #: The task's model, if it is one of those for free text.
     text_model: str | None = None
+    #: The name of its sentence encoder, if it has one, and whether `Linear` solves the last layer on that.
+    encoder: str | None = None
     is_solved: bool = False
-
-    @property
-    def encoder(self) -> Backbone | None:
-        """The task's sentence encoder, if it has one."""
-        return BACKBONES.get(self.text_model or "")
 
     @property
     def label_names(self) -> tuple[str, ...]:

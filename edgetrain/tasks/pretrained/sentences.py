@@ -62,7 +62,7 @@ def _scale_others(x: Any, columns: Columns) -> list[Any]:
     parts = [scaled]
     if places := [*columns.locate_numbers()]:
         numbers = ops.take(scaled, np.repeat(places, len(BENDS)), axis=1)
-        bends = np.tile(np.float32(BENDS), len(places))
+        bends = np.tile(np.array(BENDS, np.float32), len(places))
         # Each feature is 0 at the mean, and rises towards the nearer end.
         parts.append(ops.relu((numbers - bends) * np.where(bends < 0, -1, 1).astype(np.float32)))
     if pairs := list_pairs(columns):
