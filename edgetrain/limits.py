@@ -384,6 +384,8 @@ MAX_SOLVED_FEATURES: Final = 1664
 #: The most features of a layer that is refined, and the most of them whose covariances clients sum.
 MAX_REFINED_FEATURES: Final = 2**15
 MAX_WHITENED_FEATURES: Final = 512
+#: The most weights of such a layer. An update has four sums for each, and some more.
+MAX_REFINED_WEIGHTS: Final = MAX_SUMS // 5
 #: The inputs that a learner gets at once, and what a process keeps for it between rounds.
 LEARNER_BATCH_BYTES: Final = 32 * MIB
 LEARNER_CACHE_BYTES: Final = 256 * MIB

@@ -37,8 +37,11 @@ def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
     survey = replace(survey, text_model=choice.name, encoder=None if choice.name == HASHING else choice.name)
     if survey.encoder is None or survey.heads or not choice.may_solve:
         return survey
-    has_room = len(survey.classes or survey.flags) <= limits.MAX_LINEAR_OUTPUTS
-    return replace(survey, is_solved=has_room and count_features(survey.columns) <= limits.MAX_LINEAR_FEATURES)
+    outputs = len(survey.classes or survey.flags) or 1
+    features = count_features(survey.columns)
+    # A layer that `Linear` cannot refine would have its features folded.
+    has_room = outputs <= limits.MAX_LINEAR_OUTPUTS and features <= limits.MAX_REFINED_FEATURES
+    return replace(survey, is_solved=has_room and outputs * features <= limits.MAX_REFINED_WEIGHTS)
 
 
 def explain_texts(survey: TableSurvey) -> list[str]:

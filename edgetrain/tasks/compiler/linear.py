@@ -102,8 +102,7 @@ def _gains_from_refining(spec: TaskSpec, settings: Linear) -> bool:
     # Held-out examples would have near copies among the others.
     if settings.is_series or (settings.repeats or 1) > 1:
         return False
-    # An update has four sums for each weight, and some more.
-    if 5 * features * len(spec.labels) > limits.MAX_SUMS:
+    if features * len(spec.labels) > limits.MAX_REFINED_WEIGHTS:
         return False
     has_table = find_kind(spec) is TABLES
     if spec.kind == "regression":  # one round is exact, unless it folds

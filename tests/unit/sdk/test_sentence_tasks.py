@@ -135,7 +135,7 @@ def test_pairs_are_of_two_columns_and_the_narrow_ones_come_first(monkeypatch):
 
 @pytest.mark.tensorflow
 def test_the_solved_layer_gets_the_counted_features():
-    task, _ = generate()
+    task, _ = generate(ROWS.assign(title=TOPICS, body=ROWS.note), text_column=["note", "title", "body"])
     spec = build_program(task).spec
     assert spec.is_solved
     assert spec.seen.size == row_features.count_features(columns_of(task), WIDTH)
@@ -143,7 +143,7 @@ def test_the_solved_layer_gets_the_counted_features():
     assert (find_layout(spec).size, find_dp_sgd(spec)) == (spec.seen.size, DpSgd.for_features(has_numbers=False))
 
 
-@pytest.mark.parametrize("limit", ["MAX_LINEAR_OUTPUTS", "MAX_LINEAR_FEATURES"])
+@pytest.mark.parametrize("limit", ["MAX_LINEAR_OUTPUTS", "MAX_REFINED_FEATURES", "MAX_REFINED_WEIGHTS"])
 def test_a_layer_that_is_too_large_for_the_learner_is_trained_by_steps(monkeypatch, limit):
     monkeypatch.setattr(limits, limit, 1)
     generate()
