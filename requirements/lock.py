@@ -21,6 +21,8 @@ HERE: Final = PROJECT / "requirements"
 DEV_LOCK: Final = HERE / "dev.lock"
 #: What no lock may hold, and why.
 CONSTRAINTS: Final = HERE / "constraints.txt"
+#: What only the whole product needs, although a package of the other locks requires it.
+EXCLUDED: Final = HERE / "excluded.txt"
 #: What the image's targets install (training_jobs/Dockerfile),
 #: and a device that is no larger than it has to be (docs/devices.md).
 OTHER_LOCKS: Final = ("serve", "site", "train", "train-gpu", "device")
@@ -34,7 +36,7 @@ def main() -> int:
     """Write every lock file, and what the layers' locks mean on AWS."""
     compile_lock(DEV_LOCK, "--constraint", str(CONSTRAINTS), "pyproject.toml", "--extra", "dev")
     locks = {lock_file(PROJECT, layer): [] if whole else ["--no-deps"] for layer, whole in WHEEL_LAYERS.items()}
-    locks |= {HERE / f"{target}.lock": [] for target in OTHER_LOCKS}
+    locks |= {HERE / f"{target}.lock": ["--excludes", str(EXCLUDED)] for target in OTHER_LOCKS}
     locks |= {HERE / f"{part}.lock": ["--no-deps"] for part in ("judges", "accuracy")}
     for lock, more in locks.items():
         # The versions of the environment that the tests run in.

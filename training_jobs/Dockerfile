@@ -22,9 +22,9 @@ CMD ["serve"]
 FROM base AS site
 COPY requirements/site.lock requirements/site.lock
 RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requirements/site.lock
-# The policy's `requirements`, for a trainer. They cannot change the versions above.
+# The policy's `requirements`, for a trainer. They cannot change the versions above, except that Transformers chooses its tokenizers.
 COPY requirements/owner.txt requirements/owner.txt
-RUN if [ -s requirements/owner.txt ]; then python -m pip freeze > requirements/kept.txt && python -m pip install --no-cache-dir -c requirements/kept.txt -r requirements/owner.txt; fi
+RUN if [ -s requirements/owner.txt ]; then python -m pip freeze --exclude tokenizers > requirements/kept.txt && python -m pip install --no-cache-dir -c requirements/kept.txt -r requirements/owner.txt; fi
 # Wheels leave some libraries to the system: LightGBM needs OpenMP, and OpenCV, unless it is headless, those for windows.
 RUN if [ -s requirements/owner.txt ]; then \
       libraries="libgomp1"; \

@@ -143,6 +143,11 @@ for name in ("coco", "yolo"):
 write("dates/a.csv", "day,label\\n1 Mar 2024,cat\\n2 Mar 2024,dog\\n3 Mar 2024,dog\\n")
 columns = {"columns": [{"kind": "date", "name": "day", "parts": ["weekday"]}], "missing": []}
 count("dates", (2,), input_spec={"columns": columns})
+from edgetrain.tables import Columns, Text, Tokenizer
+model = {"type": "WordPiece", "vocab": {"?": 0, "good": 1, "day": 2}, "unk_token": "?", "continuing_subword_prefix": "##", "max_input_chars_per_word": 9}
+tokenizer = Tokenizer(json.dumps({"version": "1.0", "added_tokens": [], "pre_tokenizer": {"type": "Whitespace"}, "model": model}), 4)
+write("texts.csv", "text,label\\ngood bad day,cat\\n")
+print("tokens", *Columns(Text("text", 0), tokenizer=tokenizer).encode(read_table(pathlib.Path("texts.csv"), Reading()))[0])
 print("workbook", len(read_table(pathlib.Path(sys.argv[2]), Reading())) > 0)
 """  # noqa: E501
 
@@ -325,7 +330,7 @@ def test_a_site_reads_its_data_with_five_layers(archives: LayerArchives, tmp_pat
     command = [sys.executable, "-I", "-S", "-c", SITE, str(tmp_path / "opt" / "python"), str(workbook)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.splitlines() == ["images 5", "coco 2", "yolo 2", "dates 3", "workbook True"]
+    assert done.stdout.splitlines() == ["images 5", "coco 2", "yolo 2", "dates 3", "tokens 1.0 0.0 2.0 -1.0", "workbook True"]
 
 
 def test_a_site_speaks_with_only_the_layer_for_signatures(

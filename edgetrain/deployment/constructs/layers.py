@@ -25,7 +25,7 @@ EXTRA_DESCRIPTIONS: Final[dict[Extra, str]] = {
     "pictures": "Pillow: reads and scales pictures",
     "signatures": "cryptography: devices' keys and tokens",
     "accounting": "dp-accounting and SciPy: privacy accounting",
-    "site": "Pillow, chardet, dateutil, calamine, ijson, PyYAML and soundfile: read a site's data",
+    "site": "Pillow, chardet, dateutil, calamine, ijson, PyYAML, soundfile and tokenizers: read a site's data",
 }
 #: Extra layers that a function never has without these others. With `dependencies` and `code`, that makes five layers,
 #: which is Lambda's limit.

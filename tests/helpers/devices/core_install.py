@@ -11,6 +11,8 @@ from tests.helpers.project import ROOT
 
 #: The requirements of a device in the checkout, independently of the installed version.
 DECLARED = (ROOT / "requirements" / "device.in").read_text().split()
+#: Requirements of those that its lock leaves out.
+EXCLUDED = {line.split()[0] for line in (ROOT / "requirements" / "excluded.txt").read_text().splitlines()} - {"#"}
 #: A Raspberry Pi with a 64-bit system.
 DEVICE = {"platform_machine": "aarch64", "sys_platform": "linux", "extra": ""}
 #: The beginning of a program that cannot import the packages in its first argument.
@@ -33,7 +35,7 @@ def closure(name: str) -> set[str]:
     waiting = [name]
     while waiting:
         current = canonicalize_name(waiting.pop())
-        if current in found:
+        if current in found or current in EXCLUDED:
             continue
         found.add(current)
         needed = map(Requirement, (DECLARED if current == "edgetrain" else requires(current)) or [])

@@ -24,7 +24,8 @@ def edgetrain(*arguments: str, home: Path = ROOT) -> subprocess.CompletedProcess
 def test_the_extras_are_away() -> None:
     names = set(absent().split(","))
     assert {"tensorflow", "aws_cdk", "moto", "matplotlib", "sklearn", "aws_lambda_powertools", "psutil"} <= names
-    assert not {"numpy", "boto3", "typer", "ai_edge_litert", "edgetrain"} & names
+    assert "huggingface_hub" in names
+    assert not {"tokenizers", "numpy", "boto3", "typer", "ai_edge_litert", "edgetrain"} & names
 
 
 @pytest.mark.parametrize(

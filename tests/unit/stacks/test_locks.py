@@ -90,7 +90,7 @@ def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     # cryptography verifies the publisher's signatures, PyJWT writes a device's tokens, dateutil reads dates in tables,
     # and tqdm draws the Python API's progress bars.
     readers = {"ijson", "python-calamine", "pyyaml"}  # of COCO's files, workbooks and YOLO's data.yaml
-    readers |= {"chardet", "soundfile"}
+    readers |= {"chardet", "soundfile", "tokenizers"}
     trainers = {"threadpoolctl"}  # keeps their libraries within an owner's limit on cores
     cameras = {"requests"}  # digest authentication
     assert (
@@ -142,6 +142,10 @@ def test_the_pinned_command_line_reads_the_assemblies_of_every_allowed_cdk_libra
 
 def test_only_operators_install_what_aws_login_needs() -> None:
     assert [lock.stem for lock in LOCKS if "awscrt" in locked(lock)] == ["dev", "product"]
+
+
+def test_only_the_whole_product_installs_the_hubs_client() -> None:
+    assert [lock.stem for lock in LOCKS if "huggingface-hub" in locked(lock)] == ["dev", "product"]
 
 
 def test_each_range_is_written_once() -> None:
