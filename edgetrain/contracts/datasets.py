@@ -160,6 +160,7 @@ class DataIndex(Contract):
     earlier_caveats: Caveats = ()
     #: If whole clients are the test set: a number for each row of `test`, which the rows of one client share.
     test_row_clients: tuple[int, ...] = Field(default=(), exclude_if=lambda clients: not clients)
+    token_share: float | None = optional("About which share of the inputs for tokens is not padding.", gt=0, le=1)
     deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
 
     @property

@@ -531,6 +531,10 @@ class FrozenCost(Contract):
         """Return the estimated time for one example on one vCPU of a Lambda function."""
         return self.multiply_adds / limits.LAMBDA_MULTIPLY_ADDS
 
+    def shorten(self, token_share: float | None) -> "FrozenCost":
+        """Return the cost for texts that have only this share of the most tokens. Padding takes no time."""
+        return self.model_copy(update={"multiply_adds": int(self.multiply_adds * (token_share or 1))})
+
 
 class ProgramPointer(Contract):
     """The current build of a task's program (`programs/<task>/current.json`).

@@ -330,7 +330,14 @@ def test_a_site_reads_its_data_with_five_layers(archives: LayerArchives, tmp_pat
     command = [sys.executable, "-I", "-S", "-c", SITE, str(tmp_path / "opt" / "python"), str(workbook)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.splitlines() == ["images 5", "coco 2", "yolo 2", "dates 3", "tokens 1.0 0.0 2.0 -1.0", "workbook True"]
+    assert done.stdout.splitlines() == [
+        "images 5",
+        "coco 2",
+        "yolo 2",
+        "dates 3",
+        "tokens 1.0 0.0 2.0 -1.0",
+        "workbook True",
+    ]
 
 
 def test_a_site_speaks_with_only_the_layer_for_signatures(

@@ -68,6 +68,7 @@ export type FailureKind =
   | "feature-missing"
   | "model-too-large"
   | "model-onnx"
+  | "model-tokens"
   | "model-closed"
   | "no-wasm"
   | "runtime-failed"
@@ -246,6 +247,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "model-too-large": () => plain("This model needs more memory than this device has. The service can still answer."),
   "model-closed": () => plain("An operator has not opened this version for download. The service can still answer."),
   "model-onnx": () => plain("This model is an ONNX file, which this page cannot run. The service can still answer."),
+  "model-tokens": () => plain("This model needs a tokenizer, which this page lacks. The service can still answer."),
   "no-wasm": () =>
     plain("This browser cannot run models: it lacks WebAssembly with SIMD. The service can still answer."),
   "runtime-failed": () =>

@@ -66,7 +66,7 @@ from edgetrain.federated.protocol.features import (
     FEATURES,
     METRICS,
     OMISSIONS,
-    ONNX_RUNTIME,
+    PACKAGES,
     SITE_FEATURES,
     SUPPLEMENT,
 )
@@ -439,9 +439,9 @@ def _describe_interval(every: float | None) -> dict[str, str]:
 
 def _list_features(allowed: Collection[str] = ()) -> str:
     """Return a device's features with commas between them, including those that its owner has `allowed`."""
-    # This is not cached, because ONNX Runtime may be installed while the device runs.
-    installed = [ONNX_RUNTIME] if find_spec("onnxruntime") else []
-    return ",".join(sorted({*FEATURES, *installed, *allowed}))
+    # This is not cached, because a package may be installed while the device runs.
+    absent = {feature for feature, package in PACKAGES.items() if find_spec(package) is None}
+    return ",".join(sorted({*FEATURES, *PACKAGES, *allowed} - absent))
 
 
 def _require_success(reply: Answer) -> Answer:

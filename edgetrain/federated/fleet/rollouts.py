@@ -15,7 +15,14 @@ from datetime import datetime
 from edgetrain import limits
 from edgetrain.contracts import DeviceReport, Rollout, VersionFailure
 from edgetrain.federated.fleet.selection import Candidates, count_selected, make_selector, select
-from edgetrain.federated.protocol.features import EDGETRAIN, MANY_OBJECTS, ONNX_RUNTIME, TASK_FORMAT_2, list_lacking
+from edgetrain.federated.protocol.features import (
+    EDGETRAIN,
+    MANY_OBJECTS,
+    ONNX_RUNTIME,
+    TASK_FORMAT_2,
+    TOKENS,
+    list_lacking,
+)
 
 
 def set_percent(rollout: Rollout, percent: int, candidates: Candidates, now: datetime) -> Rollout:
@@ -56,6 +63,8 @@ def advise_upgrade(version: int | None, lack: str) -> str:
         return "upgrade Edgetrain on the device: its release gets no further versions or rounds from this deployment"
     if lack == ONNX_RUNTIME:
         return f"run `pip install onnxruntime` on the device: version {version} is an ONNX model"
+    if lack == TOKENS:
+        return f"upgrade Edgetrain on the device, and run `pip install tokenizers`: version {version} has a tokenizer"
     reasons = {
         TASK_FORMAT_2: "has a format that it cannot read",
         MANY_OBJECTS: f"reports more than {limits.USUAL_DETECTIONS} objects in an image, which it cannot do",

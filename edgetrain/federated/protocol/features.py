@@ -130,6 +130,8 @@ FEATURES: Final = frozenset(
     - BASELINE_SETTINGS
     - BASELINE_CHOICES
 )
+#: Feature -> the package without which a device does not name it.
+PACKAGES: Final = {ONNX_RUNTIME: "onnxruntime", TOKENS: "tokenizers"}
 SITE_FEATURES: Final = FEATURES | {OMISSIONS, SUPPLEMENT, HISTOGRAM, PERSONAL}
 
 

@@ -88,6 +88,11 @@ class Form:
         return self.kind == "multilabel" and len(self.labels) > 1 and is_elsewhere and not self.heads
 
     @property
+    def token_inputs(self) -> int:
+        """How many of an example's last inputs are the ids of tokens."""
+        return 0 if self.columns is None else self.columns.token_inputs
+
+    @property
     def label_columns(self) -> tuple[str, ...]:
         """The names of the label columns as a user gives them. For heads, `learned` has a name for each number."""
         return tuple(head.name for head in self.heads if head.has_loss) or self.learned

@@ -18,7 +18,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Float32
 from edgetrain.contracts.columns import NO_TOKEN, TOKENIZER, TOKENIZER_FILE
-from edgetrain.errors import ProgramInvalid
+from edgetrain.errors import ExtraMissing, ProgramInvalid
 
 #: The most tokens of a text that a task may ask for.
 MAX_TOKENS: Final = 8192
@@ -93,8 +93,10 @@ class Tokenizer:
 @lru_cache(maxsize=4)
 def _load(tokenizer: Tokenizer) -> Any:
     """Return the library's tokenizer, ready to encode."""
-    import tokenizers
-
+    try:
+        import tokenizers
+    except ModuleNotFoundError as error:
+        raise ExtraMissing("the task's texts need the package tokenizers: pip install tokenizers") from error
     try:
         loaded: Any = tokenizers.Tokenizer.from_str(tokenizer.describe_for_library())
         # From release 1.0, a tokenizer has to be compiled. Transformers 5 still requires an earlier one.

@@ -74,7 +74,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         # A request is bounded by its rows, by the size of its input, by the size of its reply, and by the inputs that
         # its texts become.
         most_instances=min(
-            limits.PREDICTION_ROWS,
+            limits.PREDICTION_TOKEN_ROWS if spec.token_inputs else limits.PREDICTION_ROWS,
             max(settings.count_most_examples(spec.x.shape), 1),
             max(_count_answers_per_reply(labels, spec.steps, spec.heads, SPAN_BYTES if kind.has_recordings else 0), 1),
             max(limits.PREDICTION_TEXT_INPUTS // (spec.text_inputs or 1), 1),

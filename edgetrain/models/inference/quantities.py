@@ -14,6 +14,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
+from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, NONE, RELATIVE_STEP_OF, Subject
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import shorten_name
@@ -103,8 +104,12 @@ class InputMeter:
         for index, (_, inputs, column) in enumerate(self._places):
             if isinstance(column, Category):
                 values[:, index] = np.where(x[:, inputs].any(1), x[:, inputs].argmax(1), -1)
-            elif isinstance(column, Text):
+            elif isinstance(column, Text) and column.buckets:
                 values[:, index] = np.count_nonzero(x[:, inputs], axis=1)
+            elif isinstance(column, Text):
+                texts = self._columns.texts
+                tokens = x[:, texts.index(column) - self._columns.token_inputs :: len(texts)]
+                values[:, index] = np.count_nonzero(tokens != NO_TOKEN, axis=1)
         return values
 
     @cached_property

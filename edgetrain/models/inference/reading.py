@@ -29,7 +29,7 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs import bounds
 from edgetrain.inputs.arrays.encode import ensure_batch_axis, load_array, parse_numbers
-from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, InputEncoder, Inputs, Recordings, TableFile
+from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, EncodedInputs, InputEncoder, Inputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.images.spec import IMAGES
@@ -38,6 +38,7 @@ from edgetrain.inputs.refusals import (
     WRONG_INPUT_TYPE,
     as_input_invalid,
     describe_expected_instance,
+    name_request_option,
 )
 from edgetrain.inputs.registry import describe_media_types, list_media_types
 from edgetrain.inputs.tables.endings import JSON_ENDINGS, find_table_ending
@@ -49,6 +50,7 @@ from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.table_files import has_json_rows
 from edgetrain.models.inference.predictor import Predictor, open_encoder
+from edgetrain.models.runtime.padding import count_tokens
 
 JSON: Final = "application/json"
 #: NumPy's `.npy` format, in which the Python API sends examples that are already encoded to an endpoint.
@@ -119,7 +121,22 @@ def read_body(
         raise InputInvalid(f"{', '.join(QUERY_READING)} and separator are for the rows of a table: leave them out")
     # A file's reader has already used the options. Parsed JSON and arrays get them only now. `limit_request` refuses an
     # input that would cause more work than its size shows.
-    return encoder.limit_request(encoder.apply_options(inputs, origin) if content_type in (JSON, NPY) else inputs)
+    inputs = encoder.limit_request(encoder.apply_options(inputs, origin) if content_type in (JSON, NPY) else inputs)
+    token_inputs = 0 if predictor.form is None else predictor.form.token_inputs
+    return _limit_tokens(encoder, inputs, token_inputs) if token_inputs else inputs
+
+
+def _limit_tokens(encoder: InputEncoder, inputs: Inputs, token_inputs: int) -> EncodedInputs:
+    """Encode a request's rows, and refuse them if their texts would take the model too long. One row always passes."""
+    (examples,) = encoder.encode(inputs, name_request_option)
+    tokens = int(count_tokens(np.asarray(examples.x), token_inputs).sum())
+    if tokens > limits.PREDICTION_TOKENS and len(examples) > 1:
+        raise InputInvalid(
+            f"the body has {len(examples):,} rows with {tokens:,} tokens: expected at most "
+            f"{limits.PREDICTION_TOKENS:,} tokens; send them in several requests",
+            code=TOO_LARGE,
+        )
+    return examples
 
 
 def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:

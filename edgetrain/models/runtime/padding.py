@@ -29,3 +29,8 @@ def measure_lengths(x: Array) -> Array:
 def cut_padding(x: Array) -> Array:
     """Return examples [examples, width] without the padding that all of them have."""
     return x[:, : measure_lengths(x).max()]
+
+
+def count_tokens(x: Array, token_inputs: int) -> Array:
+    """Return how many of its last `token_inputs` numbers each example keeps. An encoder's time grows with that."""
+    return measure_lengths(x[:, -token_inputs:]) if token_inputs else np.zeros(len(x), int)

@@ -66,6 +66,7 @@ from edgetrain.sdk.data.task_data import (
     encode_in_pieces,
     is_small,
     make_current,
+    measure_token_share,
     store_examples,
     store_index,
 )
@@ -173,6 +174,7 @@ def store_clients(
     *,
     seed: int = 0,
     test_examples: int = TEST_EXAMPLES,
+    long_tests: int | None = None,
     progress: Callable[[int, int], None] | None = None,
     check: Check | None = None,
 ) -> DataIndex:
@@ -188,6 +190,7 @@ def store_clients(
         seed: draws the common test set.
         test_examples: the most examples in that set. It is a random sample of all clients' test examples, on which each
             round's model is evaluated.
+        long_tests: a further limit on that set, for texts with the most tokens. Of shorter texts, it may have more.
         progress: receives the number of stored parts and the total.
         check: raises an error if a part's examples do not fit the model.
 
@@ -200,6 +203,8 @@ def store_clients(
     current = None if source.starts_afresh else _find_current(federation.data, task.name)
     source.choose_default_test(current)
     settings = {**source.description(), "test_examples": test_examples, "seed": seed}
+    if long_tests is not None:
+        settings["long_tests"] = long_tests
     if source.test_clients:
         settings["test_clients"] = sorted(source.test_clients)
     # The id that these data have in a task without a history.
@@ -329,6 +334,9 @@ def _store_dataset(
         recurring_share = float(is_recurring.mean())
     left_out, notes, caveats = leave_out_copies(shared, may_be_chance=may_be_chance)
     tests.remove(left_out)
+    token_share = measure_token_share(task, tests.arrays()[0])
+    if token_share is not None and "long_tests" in settings:
+        tests.remove(np.arange(len(tests)) >= int(settings["long_tests"] / token_share))
     index = DataIndex(
         task=task.name,
         dataset_id=dataset_id,
@@ -336,6 +344,7 @@ def _store_dataset(
         client_tests=tuple(state.client_tests[name] for name in sorted(state.client_tests)),
         test=_store_sample(data, keys.test_data(task.name, dataset_id), tests),
         test_examples=len(tests),
+        token_share=token_share,
         test_row_clients=tests.list_clients() if source.test_clients else (),
         test_row_owners=tests.list_owners(),
         labels_by_client=select_client_counts(state.labels),

@@ -111,9 +111,9 @@ def import_task(
             # in its time.
             cost = find_frozen_cost(built)
             max_tests = TEST_EXAMPLES if cost is None else min(TEST_EXAMPLES, count_measurable(cost, built.spec))
-            index = store_clients(
-                federation, task, split, seed=seed, test_examples=max_tests, progress=count, check=built.check_ids
-            )
+            limit = {"long_tests" if built.spec.token_inputs else "test_examples": max_tests}
+            index = store_clients(federation, task, split, seed=seed, progress=count, check=built.check_ids, **limit)
+            max_tests = int(max_tests / (index.token_share or 1))
             if cost is not None and index.test_examples == max_tests:
                 progress(
                     f"This model is slow, so it is measured on at most {max_tests:,} test examples, drawn at random."

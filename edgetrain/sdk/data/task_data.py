@@ -12,13 +12,14 @@ import hashlib
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, replace
 from functools import lru_cache
-from math import prod
+from math import ceil, prod
 from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, SOURCES, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
 from edgetrain.contracts.datasets import EQUAL_BY_CHANCE
 from edgetrain.datasets.client_parts import take_rows
@@ -33,6 +34,7 @@ from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import Rows
 from edgetrain.errors import DataInvalid, DataNotFound, UsageError
 from edgetrain.federated import weights
+from edgetrain.models.runtime.padding import count_tokens
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import count_labels, derive_encoding, select_client_counts, serialise_data_settings
@@ -40,7 +42,7 @@ from edgetrain.sdk.data.side_history import update_history
 from edgetrain.sdk.data.trained_tests import store_marked
 from edgetrain.server.state.current_task import write_index
 from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_pieces
-from edgetrain.tasks.base import Examples, Task
+from edgetrain.tasks.base import Examples, Task, columns_of
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.without_keras import own_examples
 from edgetrain.tasks.label_signs import count_signs, describe_signs
@@ -55,6 +57,8 @@ JSON = "application/json"
 PIECE_BYTES = 4 * limits.MIB
 #: Inputs below this size are stored in one request, and not streamed.
 SMALL_BYTES = 1 << 16
+#: The share of tokens is rounded up to a multiple of the inverse of this. Shorter texts than that are hardly faster.
+TOKEN_SHARE_STEPS: Final = 16
 
 
 #: Checks examples against the model. The text is the beginning of an error message.
@@ -142,6 +146,7 @@ def store_split(
         clients=tuple(clients),
         test=test_file,
         test_examples=len(examples.test_y),
+        token_share=measure_token_share(task, examples.test_x),
         source=source,
         encoding=encoding,
         examples_per_label=tuple(count_labels(examples.y, encoding).tolist()),
@@ -244,6 +249,15 @@ def store_part(data: ObjectStore, key: str, client: str, body: bytes, examples: 
     """Store a client's encoded examples, unless they exist, and return their entry in the index."""
     store(data, key, body)
     return ClientData(client=client, key=key, num_examples=examples, sha256=compute_sha256(body))
+
+
+def measure_token_share(task: Task, x: Array) -> float | None:
+    """Return the share of the inputs for tokens that examples use, rounded up. None: there are no such inputs."""
+    columns = columns_of(task)
+    if columns is None or not columns.token_inputs or not len(x):
+        return None
+    share = count_tokens(x, columns.token_inputs).mean() / columns.token_inputs
+    return ceil(share * TOKEN_SHARE_STEPS) / TOKEN_SHARE_STEPS
 
 
 def store_test(data: ObjectStore, task: str, dataset_id: str, body: bytes) -> FileEntry:

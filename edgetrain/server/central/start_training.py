@@ -180,7 +180,7 @@ def _of_program(stores: RoundStores, index: DataIndex, run_input: TrainingInput)
     # `frozen_cost` is set if the model's frozen layers are slow. It applies only to the program's own model.
     if program.frozen_cost is not None and run_input.model in (None, spec.model):
         # This raises if ScoreModel could not measure the model on these examples in time.
-        check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
+        check_comparison_time(index, program.frozen_cost.shorten(index.token_share), further=index.validation_examples)
     archive_key = find_job_archive(stores.models, program)
     defaults = spec.training_defaults
     # The task states how many examples a training should see, so its defaults depend on the size of the data.

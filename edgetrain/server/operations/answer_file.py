@@ -52,10 +52,14 @@ STARTING: Final = ("endpoint_busy", "too_slow")
 class _PatientModel(ServedModel):
     """Waits for an endpoint that is starting, and sends a slow model fewer examples at once."""
 
+    #: The time of `time.monotonic` after which it sends no further request.
+    deadline: float
     _busy_since: float | None = None
 
     @override
     def ask(self, batch: Array) -> list[Any]:
+        if time.monotonic() > self.deadline:
+            raise _too_large(f"takes more than {MAX_SECONDS // 60} minutes")
         try:
             documents = super().ask(batch)
         except ServiceBusy as error:
@@ -112,7 +116,8 @@ def _answer_by_live_version(
         if spec is None:
             raise ModelNotFound(str(not_promoted(sent.task)))
         model = _PatientModel(models, endpoints, sent.task, version, spec)
-        for number, part in enumerate(_list_parts(model, _encode(model, sent, deadline))):
+        model.deadline = deadline
+        for number, part in enumerate(_list_parts(model, _encode(model, sent))):
             file.add_answers(number, json.dumps({**part, "version": version}, separators=(",", ":")).encode())
             if file.find_job() is None:
                 return
@@ -130,8 +135,8 @@ def _answer_by_live_version(
         answer_by(other.version)
 
 
-def _encode(model: ServedModel, sent: SentFile, deadline: float) -> Iterator[EncodedInputs]:
-    """Yield the file's examples in batches. Raise `InputInvalid` if they are invalid, too many, or take too long."""
+def _encode(model: ServedModel, sent: SentFile) -> Iterator[EncodedInputs]:
+    """Yield the file's examples in batches. Raise `InputInvalid` if they are invalid, or too many."""
     path = Path(sent.name)
     encoder = model.encoder
     # A compressed file has the limit of any other. It stays unpacked while `content` is held.
@@ -155,8 +160,6 @@ def _encode(model: ServedModel, sent: SentFile, deadline: float) -> Iterator[Enc
     for batch in encoder.encode(inputs, _name_option):
         count += len(batch)
         _check_count(count)
-        if time.monotonic() > deadline:
-            raise _too_large(f"takes more than {MAX_SECONDS // 60} minutes")
         yield batch
 
 

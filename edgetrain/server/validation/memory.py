@@ -123,7 +123,7 @@ def estimate_frozen_memory(
     """Return the megabytes that heavy frozen layers add to a client's function and to the server's.
 
     Both hold the layers' interpreter and the cached features. A client also holds its examples and a batch of features,
-    and the server the examples that it measures on. Examples take one byte for each number.
+    and the server the examples that it measures on. A table's number takes four bytes, and any other one.
     """
     largest = count_largest_client(run_input, index)
     batch = largest if client.full_batch else min(largest, client.batch_size)
@@ -132,8 +132,9 @@ def estimate_frozen_memory(
     common = FROZEN_MARGIN * (cost.memory_bytes + features + 4 * spec.program_batch * spec.seen.size)
     # A detector is also measured on training images. The largest client's number of examples stands in for those.
     measured = index.test_examples + max(index.validation_examples, largest if spec.kind == "detection" else 0)
-    training = largest * spec.x.size + 4 * batch * spec.seen.size
-    measuring = measured * spec.x.size
+    example_bytes = spec.x.size if spec.input_spec.columns is None else 4 * spec.x.size
+    training = largest * example_bytes + 4 * batch * spec.seen.size
+    measuring = measured * example_bytes
     return FunctionMemory(ceil((common + training) / limits.MIB), ceil((common + measuring) / limits.MIB))
 
 

@@ -304,7 +304,7 @@ def _check_functions(
         check_example_memory(memory, wanted, spec, client, index)
     else:
         check_memory(memory, wanted, spec, client, estimate_frozen_memory(wanted, spec, client, index, cost))
-        check_run_time(memory, wanted, spec, client, index, cost)
+        check_run_time(memory, wanted, spec, client, index, cost.shorten(index.token_share))
 
 
 def _make_room_for_largest_client(wanted: RunInput, index: DataIndex) -> RunInput:

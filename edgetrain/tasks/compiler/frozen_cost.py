@@ -38,15 +38,16 @@ def find_frozen_cost(built: BuiltProgram, least: int = HEAVY) -> FrozenCost | No
     graph = schema.SubGraphT.InitFromObj(model.Subgraphs(place))
     names = {code: name for name, code in vars(schema.BuiltinOperator).items() if name.isupper()}
     shapes: list[list[int]] = [[] if item.shape is None else item.shape.tolist() for item in graph.tensors]
-    total = sum(
-        _count_multiply_adds(names[model.OperatorCodes(item.opcodeIndex).BuiltinCode()], item, shapes)
-        for item in graph.operators
-    )
+    operators = [(names[model.OperatorCodes(item.opcodeIndex).BuiltinCode()], item) for item in graph.operators]
+    total = sum(_count_multiply_adds(name, item, shapes) for name, item in operators)
     # The first axis of the graph's input is the batch.
     if (per_example := total // shapes[graph.inputs[0]][0]) < max(least, 1):
         return None
+    # An embedding's table in int8 is read from the file.
+    tables = {item.inputs[0] for name, item in operators if name == "GATHER"}
+    packed = sum(prod(shapes[table]) for table in tables if graph.tensors[table].type == schema.TensorType.INT8)
     # The memory holds the file, the unpacked constants, and the activations at four bytes a number.
-    memory = len(file) + BYTES_PER_CONSTANT * built.spec.constants + 4 * _count_peak_numbers(graph, shapes)
+    memory = len(file) + BYTES_PER_CONSTANT * (built.spec.constants - packed) + 4 * _count_peak_numbers(graph, shapes)
     return FrozenCost(multiply_adds=per_example, memory_bytes=memory)
 
 

@@ -111,7 +111,7 @@ export const ServedTask = record({
   heads: optional(listOf(Head)),
   version: number,
   ignored: orElse(listOf(anyText), []),
-  not_in_browser: optional(oneOf("closed", "onnx")),
+  not_in_browser: optional(oneOf("closed", "onnx", "tokens")),
 });
 export type ServedTask = Read<typeof ServedTask>;
 

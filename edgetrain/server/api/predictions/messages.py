@@ -102,6 +102,7 @@ class ServedTask(ModelInterface):
     ignored: tuple[str, ...] = Field(
         default=(), exclude_if=lambda names: not names, description="Columns that the task leaves out on purpose."
     )
-    not_in_browser: Literal["closed", "onnx"] | None = optional(
-        "Why the caller's browser cannot run the version: the caller may not download it, or it is an ONNX file."
+    not_in_browser: Literal["closed", "onnx", "tokens"] | None = optional(
+        "Why the caller's browser cannot run the version: the caller may not download it, it is an ONNX file, "
+        "or it needs a tokenizer."
     )

@@ -122,7 +122,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         },
         ("input_invalid", "input_too_large", "input_type", "task_not_found", *OF_ENDPOINT),
         f"JSON, a CSV file with a header, or one image or sound: at most {limits.PREDICTION_BYTES} bytes, "
-        "and the task's `most_instances`. "
+        f"the task's `most_instances`, and for a model with a tokenizer {limits.PREDICTION_TOKENS} tokens. "
         "Send a CSV file that is not UTF-8 as `application/octet-stream`. The input is neither stored nor logged. "
         f"{FOR_PREDICTORS}",
         PREDICTORS,

@@ -80,6 +80,8 @@ def get_served_task(
     spec = catalogue.description(task, version)
     if isinstance(spec, TaskSpec) and spec.trainer is not None:
         served = served.model_copy(update={"not_in_browser": "onnx"})
+    elif isinstance(spec, TaskSpec) and spec.token_inputs:
+        served = served.model_copy(update={"not_in_browser": "tokens"})
     elif not is_operator(request, "release") and not is_open(catalogue.manifest(task, version)):
         served = served.model_copy(update={"not_in_browser": "closed"})
     return unless_unchanged(request, served.model_dump_json().encode())

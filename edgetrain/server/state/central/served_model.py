@@ -24,6 +24,7 @@ from edgetrain.models.inference.counting import MeasuredExamples, Monitor
 from edgetrain.models.inference.interfaces import read_served_interface
 from edgetrain.models.inference.predictor import open_encoder
 from edgetrain.models.inference.reading import NPY
+from edgetrain.models.runtime.padding import count_tokens
 from edgetrain.notes import find_note, read_message
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.storage.base import ObjectStore, find_record
@@ -60,6 +61,7 @@ class ServedModel:
         form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and spec.input_spec.columns is not None else None
         reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)
         self._monitor = Monitor(self.interface, form.columns if form else None, reference)
+        self._token_inputs = form.token_inputs if form else 0
         self.encoder = open_encoder(self.interface, form)
 
     def answer(self, examples: EncodedInputs) -> Answers:
@@ -74,7 +76,7 @@ class ServedModel:
         documents: list[Any] = []
         # The examples are measured for outliers while `_batches` reads them, so that no image is decoded twice.
         x = MeasuredExamples(self._monitor.meter, examples.x)
-        for batch in _batches(replace(examples, x=x), self.interface.most_instances):
+        for batch in _batches(replace(examples, x=x), self.interface.most_instances, self._token_inputs):
             end = len(documents) + len(batch)
             try:
                 while missing := end - len(documents):
@@ -108,20 +110,25 @@ def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
     return message if example is None else examples.name_row(first + example.amount) + example.subject
 
 
-def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:
+def _batches(examples: EncodedInputs, most: int, token_inputs: int) -> Iterator[Array]:
     """Yield the examples in their order, in arrays that each fit into a request.
 
-    An array has at most `most` examples, which all have the same dtype.
+    An array has at most `most` examples, which all have the same dtype. Their last `token_inputs` are tokens.
 
     Raises:
         InputInvalid: a single one does not fit.
     """
     batch: list[Array] = []
+    tokens = 0
     for row in range(len(examples.x)):
         example = _compact(examples.x[row])
-        if batch and (len(batch) == most or not _fits(len(batch) + 1, example) or example.dtype != batch[0].dtype):
+        own_tokens = count_tokens(example[None], token_inputs).item()
+        tokens += own_tokens
+        is_full = len(batch) == most or tokens > limits.PREDICTION_TOKENS or not _fits(len(batch) + 1, example)
+        if batch and (is_full or example.dtype != batch[0].dtype):
             yield np.stack(batch)
             batch = []
+            tokens = own_tokens
         if not _fits(1, example):
             raise InputInvalid(
                 f"{examples.name_row(row)} has {example.nbytes:,} bytes, and an endpoint takes "
