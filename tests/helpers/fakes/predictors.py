@@ -9,7 +9,8 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, InputSpec, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.models.inference import made_up_inputs, predictor
-from edgetrain.tables import Category, Columns, Number
+from edgetrain.tables import Category, Columns, Number, Text, Tokenizer
+from tests.helpers.sentences import TOKENIZER
 
 PUMPS = Columns(Number("Heat"), Category("Line", ["A", "B"]), Number("Age", mean=7.0, gaps=True), missing=["-999"])
 
@@ -73,3 +74,10 @@ def write_pumps(folder):
     """A regression whose five answers are its encoded inputs."""
     spec = spec_for((5,), ("heat", "a", "b", "age", "gap"), "regression", table_columns=PUMPS.to_json())
     return write_version(folder, spec, np.eye(5))
+
+
+def write_notes(folder, *others):
+    """A regression whose answers are its inputs: six tokens for each of its texts, `note` and `others`."""
+    columns = Columns(*(Text(name, 0) for name in ("note", *others)), tokenizer=Tokenizer(TOKENIZER, 6))
+    spec = spec_for((columns.width,), [*map(str, range(columns.width))], "regression", table_columns=columns.to_json())
+    return write_version(folder, spec, np.eye(columns.width))

@@ -23,7 +23,7 @@ from edgetrain.storage.base import StoredVersion
 from edgetrain.tables import Category, Columns, Date, Number
 from tests.helpers.api.gateway import Answer, Api
 from tests.helpers.api.openapi import schema_of
-from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_notes, write_pumps, write_version
 
 PATH = "/prediction-files/f1"
 ADA = {"sub": "ada"}
@@ -193,6 +193,18 @@ def test_too_much_work_is_refused(service, monkeypatch, name, value):
     service.send()
     service.work()
     assert (service.get().error, service.api.endpoints.asked) == ("input_too_large", [])
+
+
+def test_texts_are_sent_in_requests_that_are_full_of_tokens_and_never_to_a_browser(api, tmp_path, monkeypatch):
+    use_matrices(monkeypatch)
+    monkeypatch.setattr(limits, "PREDICTION_TOKENS", 9)
+    service = Service(api)
+    service.serve(write_notes(tmp_path))
+    service.send(b"note\nhelp\nslow\nprice\nmy router is slow\nplease help\nmy invoice\n")
+    service.work()
+    lengths = [sum(at >= 0 for at in one["values"].values()) for one in service.get().json["predictions"]]
+    assert (lengths, len(api.endpoints.asked)) == ([3, 3, 3, 6, 4, 4], 3)
+    assert api.get("/predictions/pumps").json["not_in_browser"] == "tokens"
 
 
 def test_a_slow_endpoint_gets_fewer_examples_at_once(service, monkeypatch):

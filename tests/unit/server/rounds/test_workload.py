@@ -15,6 +15,7 @@ from edgetrain.server.validation.memory import RUNTIME_MB, estimate_frozen_memor
 from edgetrain.server.validation.site_needs import check_single_step
 from edgetrain.server.validation.workload import check_comparison_time, check_run_time, count_measurable
 from edgetrain.storage.base import read_record
+from edgetrain.tables import Columns, Text
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation
 
@@ -107,6 +108,15 @@ def test_the_memory_covers_the_639_megabytes_that_the_dinov2_detector_has_taken(
     spec = DETECTOR.model_copy(update={"program_batch": 1, "features": TensorSpec(name="f", shape=(1_867_776,))})
     added = estimate_frozen_memory(parse_input({"task": "toy"}), spec, ONE_STEP, make_index(), make_cost(2, 263))
     assert 639 <= RUNTIME_MB + added.client_mb < 800
+
+
+def test_the_rows_of_a_table_take_four_bytes_for_each_number():
+    spec = SPEC.model_copy(update={"x": TensorSpec(name="x", shape=(2**18,)), "features": SPEC.x})
+    table = spec.with_input(columns=Columns(Text("note")).to_json())
+    rest = (ONE_STEP, make_index(validation=0), make_cost())
+    as_bytes, as_rows = (estimate_frozen_memory(parse_input({"task": "toy"}), one, *rest) for one in (spec, table))
+    assert as_rows.client_mb - as_bytes.client_mb == pytest.approx(45 * 0.75, abs=1)
+    assert as_rows.server_mb - as_bytes.server_mb == pytest.approx(63 * 0.75, abs=1)
 
 
 @pytest.mark.parametrize("given", [{"steps": 1}, {"batch_size": limits.WHOLE_BATCH}])
