@@ -40,7 +40,18 @@ WORDS = {"billing": ("invoice", "refund", "price", "payment"), "fault": ("broken
 COMMON = ("please", "help", "my", "today", "again", "the", "why", "thanks", "hello", "since", "week")
 LONG = "no signal at all " * 500
 #: The first two have no word of the training data, so only the encoder can tell them apart.
-TEXTS = ["You charged me twice", "Our wifi keeps disconnecting", "", None, LONG, "😡📶", "网络坏了", 7, "[SEP]", 'a,\n"b"']
+TEXTS = [
+    "You charged me twice",
+    "Our wifi keeps disconnecting",
+    "",
+    None,
+    LONG,
+    "😡📶",
+    "网络坏了",
+    7,
+    "[SEP]",
+    'a,\n"b"',
+]
 ROWS = [{"plan": "home", "message": text} for text in TEXTS]
 
 

@@ -66,6 +66,7 @@ from edgetrain.federated.protocol.features import (
     FEATURES,
     METRICS,
     OMISSIONS,
+    ONNX_RUNTIME,
     PACKAGES,
     SITE_FEATURES,
     SUPPLEMENT,
@@ -441,7 +442,7 @@ def _list_features(allowed: Collection[str] = ()) -> str:
     """Return a device's features with commas between them, including those that its owner has `allowed`."""
     # This is not cached, because a package may be installed while the device runs.
     absent = {feature for feature, package in PACKAGES.items() if find_spec(package) is None}
-    return ",".join(sorted({*FEATURES, *PACKAGES, *allowed} - absent))
+    return ",".join(sorted({*FEATURES, ONNX_RUNTIME, *allowed} - absent))
 
 
 def _require_success(reply: Answer) -> Answer:

@@ -18,6 +18,8 @@ PUMPS = Columns(Number("Heat"), Category("Line", ["A", "B"]), Number("Age", mean
 class MatrixModel:
     """Replaces `FrozenModel`: the answer is the example times a matrix. A first number of 77 is an unknown id."""
 
+    cuts_padding = False
+
     def __init__(self, model, threads=1, *, in_place=False, delegate=None):
         self.matrix = np.array(json.loads(model.read_bytes() if isinstance(model, Path) else model), np.float32)
         self.shape = (len(self.matrix),)

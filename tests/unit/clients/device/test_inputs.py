@@ -3,6 +3,7 @@
 import errno
 import io
 import json
+import sys
 from datetime import timedelta
 from pathlib import Path
 from unittest.mock import ANY
@@ -23,7 +24,7 @@ from edgetrain.tables import Columns, Text
 from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.images import jpeg
-from tests.helpers.fakes.predictors import spec_for, use_matrices
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_notes
 
 HEADER = "Heat,Line,Age\n"
 
@@ -246,6 +247,22 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(ma
     assert (report.version, report.failure, report.lacks) == (1, None, lack)
     device.sync()
     assert device.models.running.version == 2
+
+
+def test_a_device_without_the_package_gets_no_version_with_a_tokenizer(machine, cloud, monkeypatch, tmp_path):
+    cloud.roll_out(1, model="rows")
+    device = machine.start()
+    files = {path.name: path.read_bytes() for path in write_notes(tmp_path / "notes").iterdir()}
+    monkeypatch.setitem(sys.modules, "tokenizers", None)
+    device.sync()
+    for version in (2, 3):
+        cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
+    cloud.rollouts.roll_back("objects")
+    cloud.now += timedelta(days=2).total_seconds()
+    device.sync()
+    (report,) = list_devices(cloud.devices).devices[0].tasks
+    assert (report.version, report.failure, report.lacks) == (1, None, "tokens")
+    assert "run `pip install tokenizers`" in machine.messages[-1]
 
 
 @pytest.mark.parametrize(
