@@ -33,7 +33,7 @@ from edgetrain.server.state.current_task import file_of, find_index, read_index,
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.workload import count_measurable
 from edgetrain.storage.base import find_record, read_record
-from edgetrain.tasks.base import Task
+from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost
@@ -111,7 +111,8 @@ def import_task(
             # in its time.
             cost = find_frozen_cost(built)
             max_tests = TEST_EXAMPLES if cost is None else min(TEST_EXAMPLES, count_measurable(cost, built.spec))
-            limit = {"long_tests" if built.spec.token_inputs else "test_examples": max_tests}
+            has_tokens = (columns := columns_of(task)) is not None and columns.tokenizer is not None
+            limit = {"long_tests" if has_tokens else "test_examples": max_tests}
             index = store_clients(federation, task, split, seed=seed, progress=count, check=built.check_ids, **limit)
             max_tests = int(max_tests / (index.token_share or 1))
             if cost is not None and index.test_examples == max_tests:

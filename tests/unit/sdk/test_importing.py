@@ -6,7 +6,9 @@ from typing import Any
 
 import pytest
 
-from edgetrain.contracts import DataIndex, TaskSpec
+from edgetrain import limits
+from edgetrain.contracts import DataIndex, TaskSpec, TensorSpec
+from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.errors import DataFileInvalid, DataNotFound, LayerNotSupported, UsageError
 from edgetrain.sdk.cloud.federation import Federation
@@ -14,11 +16,14 @@ from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.server.state.current_task import read_index, read_program
+from edgetrain.server.validation.workload import check_comparison_time
+from edgetrain.tables import Columns, Number, Text, Tokenizer
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tables import table_source
 from tests.helpers.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables
+from tests.helpers.sentences import TOKENIZER
 
 AFTER = (*LABELS, "huge")
 
@@ -144,3 +149,22 @@ def snapshot(federation: Federation) -> dict[str, bytes]:
 
 def pointers(federation: Federation) -> dict[str, bytes]:
     return {key: body for key, body in snapshot(federation).items() if key.endswith("/current.json")}
+
+
+@pytest.mark.parametrize(("words", "share", "tests"), [(0, 1 / 16, 40), (5, 1 / 8, 32), (70, 1, 4)])
+def test_a_slow_encoder_is_measured_on_as_many_texts_as_their_lengths_allow(
+    federation, tmp_path, monkeypatch, words, share, tests
+):
+    cost = FrozenCost(multiply_adds=100 * limits.LAMBDA_MULTIPLY_ADDS, memory_bytes=0)
+    monkeypatch.setattr(limits, "MIN_COUNTED_ANSWERS", 1)
+    monkeypatch.setattr("edgetrain.sdk.data.importing.find_frozen_cost", lambda _: cost)
+    columns = Columns(Number("age"), Text("note", 0), tokenizer=Tokenizer(TOKENIZER, 64))
+    task = edited(columns=columns, x=TensorSpec(name="x", shape=(columns.width,)))
+    rows = [f"{age},{'help ' * words},{LABELS[age % 3]}" for age in range(80)]
+    (tmp_path / "desk.csv").write_text("\n".join(["age,note,label", *rows]))
+    source = table_source(task, tmp_path, HoldOut(share=0.5, last=True))
+    import_task(federation, task, source, progress=(said := []).append)
+    index = read_index(federation.data, task.name)
+    assert (index.token_share, index.test_examples) == (share, tests)
+    assert any(line.startswith("This model is slow") for line in said) == (tests < 40)
+    check_comparison_time(index, cost.shorten(index.token_share))

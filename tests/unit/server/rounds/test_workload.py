@@ -10,6 +10,7 @@ from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, SiteDeclaration, TensorSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
+from edgetrain.server.state.current_task import read_index
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.memory import RUNTIME_MB, estimate_frozen_memory
 from edgetrain.server.validation.site_needs import check_single_step
@@ -102,6 +103,23 @@ def test_a_run_is_refused_before_it_stores_anything(federation: Federation, cost
     size = int(re.findall(r"_memory_size=(\d+)", str(refused.value))[0])
     world.stores = replace(world.stores, memory=FunctionMemory(size, size))
     world.start()
+
+
+def test_short_texts_pass_where_long_ones_are_refused(federation: Federation):
+    stores = federation.stores = replace(federation.stores, memory=FunctionMemory())
+    key = keys.program_pointer("toy")
+    pointer = read_record(stores.models, key, ProgramPointer)
+    stores.models.put(key, pointer.model_copy(update={"frozen_cost": make_cost(30)}).model_dump_json().encode())
+    index = read_index(stores.data, "toy")
+
+    def start(share):
+        changed = index.model_copy(update={"token_share": share})
+        stores.data.put(keys.dataset_index("toy", index.dataset_id), changed.model_dump_json().encode())
+        federation.start()
+
+    with pytest.raises(InvalidRunInput, match="about 900 s"):
+        start(0.75)
+    start(1 / 16)
 
 
 def test_the_memory_covers_the_639_megabytes_that_the_dinov2_detector_has_taken():
