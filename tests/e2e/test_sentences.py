@@ -70,10 +70,6 @@ def list_probabilities(answers):
     return [[*answer["probabilities"].values()] for answer in answers]
 
 
-def read_lines(*command):
-    return [*map(json.loads, subprocess.check_output(command, text=True).splitlines())]
-
-
 def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch):
     try:
         MINILM.read_files(print)
@@ -95,7 +91,8 @@ def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch
 
     check(operator.models.predict("desks", ROWS).values)
     pd.DataFrame(ROWS, dtype=object).to_csv("new.csv", index=False)
-    check(list_probabilities(read_lines(*EDGETRAIN, "predict", "model", "new.csv")))
+    subprocess.run([*EDGETRAIN, "predict", "model", "new.csv", "--out", "answers.csv"], check=True)
+    check(pd.read_csv("answers.csv")[[*WORDS]])
 
     token = site.api.token_of(site.api.new_client("edgetrain/predict"))
 
@@ -113,8 +110,7 @@ def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch
 
     page = PredictPage(see(**SCREENS["phone"]).page, site.url, "desks")
     expect(page.switch).to_be_disabled()
-    page.field("plan").select_option("home")
-    page.type({"message": TEXTS[0]})
+    page.type({"plan": "home", "message": TEXTS[0]})
     page.answered("on the service")
     check(page.numbers(2), [0])
     look_at(page, "sentence")
@@ -139,5 +135,6 @@ def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch
             stack.callback(operator.devices.revoke, device.folder.name)
             stack.enter_context(device.training("desks", "--every", "1"))
         assert [*operator.federate("desks", devices=3).wait().predict(ROWS[:2]).classes] == ["billing", "fault"]
-        operator.models.roll_out("desks", 1, force=True)
-        check(list_probabilities(read_lines(*device.command("run", "--task", "desks", "--input", "new.csv", "--once"))))
+        operator.models.rollout("desks", 1, force=True)
+        printed = subprocess.check_output(device.command("run", "--task", "desks", "--input", "new.csv", "--once"))
+        check(list_probabilities(map(json.loads, printed.splitlines())))
