@@ -61,7 +61,7 @@ def write_messages():
     for owner in ("east", "north", "west"):
         rows = [
             (draw.choice(["home", "firm"]), " ".join([draw.choice(WORDS[topic]), *draw.sample(COMMON, 3)]), topic)
-            for topic in [*WORDS] * 30
+            for topic in [*WORDS] * 80
         ]
         pd.DataFrame(rows, columns=["plan", "message", "label"]).to_csv(f"data/desk-{owner}.csv", index=False)
 
