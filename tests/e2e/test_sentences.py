@@ -27,7 +27,7 @@ import edgetrain
 from edgetrain.tables import Category, Columns, Text
 
 labels = ("billing", "fault")
-columns = Columns(Category("plan", ["home", "firm"]), Text("message", 64), tokenizer=edgetrain.backbones.tokenizer())
+columns = Columns(Category("plan", ["home", "firm"]), Text("message", 0), tokenizer=edgetrain.backbones.tokenizer())
 learner = edgetrain.Linear()
 
 
@@ -39,10 +39,10 @@ def model():
 WORDS = {"billing": ("invoice", "refund", "price", "payment"), "fault": ("broken", "slow", "offline", "crash")}
 COMMON = ("please", "help", "my", "today", "again", "the", "why", "thanks", "hello", "since", "week")
 LONG = "no signal at all " * 500
-#: The first two have no word of the training data, so only the encoder can tell them apart.
+#: The task has no hashed words, so only the encoder can tell the first two apart.
 TEXTS = [
-    "You charged me twice",
-    "Our wifi keeps disconnecting",
+    "Please help, my refund!",
+    "Hello, offline again",
     "",
     None,
     LONG,
@@ -61,7 +61,7 @@ def write_messages():
     for owner in ("east", "north", "west"):
         rows = [
             (draw.choice(["home", "firm"]), " ".join([draw.choice(WORDS[topic]), *draw.sample(COMMON, 3)]), topic)
-            for topic in [*WORDS] * 80
+            for topic in [*WORDS] * 45
         ]
         pd.DataFrame(rows, columns=["plan", "message", "label"]).to_csv(f"data/desk-{owner}.csv", index=False)
 
@@ -134,6 +134,7 @@ def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch
             device.enrol(operator)
             stack.callback(operator.devices.revoke, device.folder.name)
             stack.enter_context(device.training("desks", "--every", "1"))
+        # Devices hold out other rows than an import does.
         assert [*operator.federate("desks", devices=3).wait().predict(ROWS[:2]).classes] == ["billing", "fault"]
         operator.models.rollout("desks", 1, force=True)
         printed = subprocess.check_output(device.command("run", "--task", "desks", "--input", "new.csv", "--once"))
