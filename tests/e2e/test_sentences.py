@@ -134,7 +134,7 @@ def test_sentences_get_equal_answers_everywhere(site, see, tmp_path, monkeypatch
             device.enrol(operator)
             stack.callback(operator.devices.revoke, device.folder.name)
             stack.enter_context(device.training("desks", "--every", "1"))
-        # Devices hold out other rows than an import does.
+        # These devices hold out no rows, so their model differs.
         assert [*operator.federate("desks", devices=3).wait().predict(ROWS[:2]).classes] == ["billing", "fault"]
         operator.models.rollout("desks", 1, force=True)
         printed = subprocess.check_output(device.command("run", "--task", "desks", "--input", "new.csv", "--once"))
