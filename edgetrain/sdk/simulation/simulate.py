@@ -99,7 +99,7 @@ def simulate(
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`.
             The largest probability / threshold wins.
-        learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
+        learner: `edgetrain.Linear()` computes a Keras model's last layer from sums.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
         program_batch: How many examples a Keras model computes at once. Default: 20.
             With `BatchNormalization`, set it to `batch_size`.
@@ -107,7 +107,7 @@ def simulate(
         event_column: For survival: the column that says whether the label's time has ended with the event.
             `y` in `(x, y)` then has a time and an event for each row.
         client_column: A table's column with the client of each row.
-        text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
+        text_column: For a new task: a table's columns of free text, which a pretrained encoder reads.
         window: For a new task from logs or sound: the length of an example, such as `"2.56s"` or `"30rows"`.
         hop: The time from one window to the next. Default: half a window, and less for a forecast.
         ahead: For a new task from logs: forecast the label column this far ahead, such as `"1h"`.
@@ -119,7 +119,8 @@ def simulate(
         model: One of the task's models. Default: the first; for `detection`, the one that suits the images.
             For a new task from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound:
             `whisper` or `small`; from tables, DataFrames or arrays: `trees` or `network`.
-            These get trees, unless they have free text or public values, or an option needs a network.
+            These get trees, unless they have public values, or an option needs a network.
+            With free text: `minilm`, which is the default, `multilingual` or `hashing`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default:
             usually `fedavg`.

@@ -19,6 +19,7 @@ from keras import Input, Model, layers, ops
 from edgetrain.common.array_types import Float32
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.row_features import BENDS, MAX_FACTOR, PAIR_SCALE, list_pairs
 from edgetrain.tasks.pretrained.kernel_grids import MAX_LEVEL
 from edgetrain.tasks.pretrained.table import Backbone
 
@@ -26,9 +27,6 @@ HEADS: Final = 12
 EPSILON: Final = 1e-12
 #: Added to the attention's logit for padding, whose share is then exactly 0.
 IGNORED: Final = -1e4
-#: A column of numbers gets a further feature for each of these distances from its mean, in standard deviations. With
-#: them, a linear layer learns a curve that bends there.
-BENDS: Final = (-1.0, -0.5, 0.0, 0.5, 1.0, 2.0)
 Weights = Mapping[str, Float32]
 
 
@@ -58,15 +56,19 @@ def build_network(backbone: Backbone, columns: Columns) -> Any:
 
 
 def _scale_others(x: Any, columns: Columns) -> list[Any]:
-    """Return the standardised inputs that are not tokens, and the bends of those from columns of numbers."""
+    """Return the standardised inputs that are not tokens, their bends and their products (`row_features.py`)."""
     count = x.shape[1]
     scaled = layers.Normalization(mean=columns.means[:count], variance=columns.variances[:count], name="others")(x)
-    if not (places := [*columns.locate_numbers()]):
-        return [scaled]
-    numbers = ops.take(scaled, np.repeat(places, len(BENDS)), axis=1)
-    bends = np.tile(np.float32(BENDS), len(places))
-    # Each feature is 0 at the mean, and rises towards the nearer end.
-    return [scaled, ops.relu((numbers - bends) * np.where(bends < 0, -1, 1).astype(np.float32))]
+    parts = [scaled]
+    if places := [*columns.locate_numbers()]:
+        numbers = ops.take(scaled, np.repeat(places, len(BENDS)), axis=1)
+        bends = np.tile(np.float32(BENDS), len(places))
+        # Each feature is 0 at the mean, and rises towards the nearer end.
+        parts.append(ops.relu((numbers - bends) * np.where(bends < 0, -1, 1).astype(np.float32)))
+    if pairs := list_pairs(columns):
+        one, other = (ops.take(scaled, side, axis=1) for side in np.transpose(pairs))
+        parts.append(ops.clip(one, -MAX_FACTOR, MAX_FACTOR) * ops.clip(other, -MAX_FACTOR, MAX_FACTOR) * PAIR_SCALE)
+    return parts
 
 
 def _build_encoder(weights: Weights, length: int) -> Any:
