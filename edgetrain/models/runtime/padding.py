@@ -31,6 +31,11 @@ def cut_padding(x: Array) -> Array:
     return x[:, : measure_lengths(x).max()]
 
 
+def count_tokens(x: Array, token_inputs: int) -> Array:
+    """Return how many of its last `token_inputs` numbers each example keeps. An encoder's time grows with that."""
+    return measure_lengths(x[:, -token_inputs:]) if token_inputs else np.zeros(len(x), int)
+
+
 def set_batch(file: bytes, batch: int) -> bytes:
     """Return a `model.tflite` of open length that takes this many examples at once, in place of one.
 

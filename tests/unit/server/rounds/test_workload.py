@@ -10,11 +10,13 @@ from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, SiteDeclaration, TensorSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
+from edgetrain.server.state.current_task import read_index
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.memory import RUNTIME_MB, estimate_frozen_memory
 from edgetrain.server.validation.site_needs import check_single_step
 from edgetrain.server.validation.workload import check_comparison_time, check_run_time, count_measurable
 from edgetrain.storage.base import read_record
+from edgetrain.tables import Columns, Text
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation
 
@@ -103,10 +105,36 @@ def test_a_run_is_refused_before_it_stores_anything(federation: Federation, cost
     world.start()
 
 
+def test_short_texts_pass_where_long_ones_are_refused(federation: Federation):
+    stores = federation.stores = replace(federation.stores, memory=FunctionMemory())
+    key = keys.program_pointer("toy")
+    pointer = read_record(stores.models, key, ProgramPointer)
+    stores.models.put(key, pointer.model_copy(update={"frozen_cost": make_cost(30)}).model_dump_json().encode())
+    index = read_index(stores.data, "toy")
+
+    def start(share):
+        changed = index.model_copy(update={"token_share": share})
+        stores.data.put(keys.dataset_index("toy", index.dataset_id), changed.model_dump_json().encode())
+        federation.start()
+
+    with pytest.raises(InvalidRunInput, match="about 900 s"):
+        start(0.75)
+    start(1 / 16)
+
+
 def test_the_memory_covers_the_639_megabytes_that_the_dinov2_detector_has_taken():
     spec = DETECTOR.model_copy(update={"program_batch": 1, "features": TensorSpec(name="f", shape=(1_867_776,))})
     added = estimate_frozen_memory(parse_input({"task": "toy"}), spec, ONE_STEP, make_index(), make_cost(2, 263))
     assert 639 <= RUNTIME_MB + added.client_mb < 800
+
+
+def test_the_rows_of_a_table_take_four_bytes_for_each_number():
+    spec = SPEC.model_copy(update={"x": TensorSpec(name="x", shape=(2**18,)), "features": SPEC.x})
+    table = spec.with_input(columns=Columns(Text("note")).to_json())
+    rest = (ONE_STEP, make_index(validation=0), make_cost())
+    as_bytes, as_rows = (estimate_frozen_memory(parse_input({"task": "toy"}), one, *rest) for one in (spec, table))
+    assert as_rows.client_mb - as_bytes.client_mb == pytest.approx(45 * 0.75, abs=1)
+    assert as_rows.server_mb - as_bytes.server_mb == pytest.approx(63 * 0.75, abs=1)
 
 
 @pytest.mark.parametrize("given", [{"steps": 1}, {"batch_size": limits.WHOLE_BATCH}])
