@@ -42,8 +42,17 @@ OF_LOGS = {"deltalake", "hudi", "pyiceberg"}
 NOT_USED = {
     # A request cannot have workbooks and Parquet files, and its JSON is parsed whole.
     "serve": {"pyarrow", "python_calamine", "ijson", *OF_LOGS},
-    # A job reads imported arrays, finds its pretrained weights in its archive, and writes no ONNX.
-    "train": {"pyarrow", "python_calamine", "tokenizers", "huggingface_hub", "onnx", "onnxruntime", *OF_LOGS},
+    # A job reads imported arrays, finds its pretrained weights in its archive, runs no trainer, and writes no ONNX.
+    "train": {
+        "pyarrow",
+        "python_calamine",
+        "tokenizers",
+        "transformers",
+        "huggingface_hub",
+        "onnx",
+        "onnxruntime",
+        *OF_LOGS,
+    },
     # A site refuses Parquet files by name, unless its owner adds this package.
     "site": {"pyarrow", *OF_LOGS},
 }
