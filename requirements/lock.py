@@ -37,6 +37,8 @@ def main() -> int:
     compile_lock(DEV_LOCK, "--constraint", str(CONSTRAINTS), "pyproject.toml", "--extra", "dev")
     locks = {lock_file(PROJECT, layer): [] if whole else ["--no-deps"] for layer, whole in WHEEL_LAYERS.items()}
     locks |= {HERE / f"{target}.lock": ["--excludes", str(EXCLUDED)] for target in OTHER_LOCKS}
+    # Owners install this one without --no-deps, for which pip wants every dependency.
+    locks[HERE / "device.lock"] = []
     locks |= {HERE / f"{part}.lock": ["--no-deps"] for part in ("judges", "accuracy")}
     for lock, more in locks.items():
         # The versions of the environment that the tests run in.

@@ -74,16 +74,19 @@ class SavedFeatures:
     def write(self, key: bytes, values: bytes) -> bool:
         """Save an example's features, and return whether there was room."""
         size = CHECKSUM_BYTES + len(values)
+        file = self._folder / key.hex()
         try:
             if self._room < size and not self._is_full:
                 self._room = self._make_room(max(size, int(MEASURED_SHARE * self._most_bytes)))
                 self._is_full = self._room < size
             if not self._is_full:
                 # A reader takes an unfinished file for a damaged one, so no rename is needed.
-                (self._folder / key.hex()).write_bytes(_checksum(values) + values)
+                file.write_bytes(_checksum(values) + values)
                 self._room -= size
         except OSError:  # the disk is full, or the folder was deleted
             self._is_full = True
+            with suppress(OSError):
+                file.unlink()
         return not self._is_full
 
     def _make_room(self, wanted: int) -> int:

@@ -230,7 +230,7 @@ def test_a_size_that_is_no_number_is_refused(monkeypatch, text):
 def test_two_writers_share_the_limit_and_keep_the_rest_themselves(tmp_path, monkeypatch, is_disk_full):
     monkeypatch.setattr(limits, "SAVED_FEATURES_BYTES", 7 * (6 + 4))
     if is_disk_full:
-        monkeypatch.setattr("pathlib.Path.replace", lambda *_: full())
+        monkeypatch.setattr("pathlib.Path.write_bytes", lambda file, _: (file.touch(), full()))
     layers = Rounding()
     clients = [make_images(6, seed) for seed in range(2)]
     writers = [saving(tmp_path, layers, spec=ROUNDED).of(x) for x in clients]
