@@ -136,10 +136,11 @@ class Features:
             )
         return self.uncached(images)
 
-    def of(self, x: Array, *, mirrored: bool = False) -> Seen:
+    def of(self, x: Array, *, mirrored: bool = False, keys: Sequence[bytes] | None = None) -> Seen:
         """Return a function that gives the inputs of a step for any rows of `x` [examples, ...].
 
         With `mirrored`, it also accepts row `len(x) + i`, which is image `i` flipped horizontally.
+        `keys` is the result of `hash_examples`, if the caller has kept it.
         """
         if self._spec.features is None:
             if mirrored:
@@ -149,8 +150,8 @@ class Features:
             # `x` may also be an array-like object that reads its rows on demand.
             is_plain = isinstance(x, np.ndarray) and x.flags.c_contiguous and x.flags.aligned
             return partial(x.take, axis=0) if is_plain else x.__getitem__
-        # A row's key is the hash of its type and bytes. With `mirrored`, the keys of the flipped images follow.
-        keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[:]]
+        # With `mirrored`, the keys of the flipped images follow.
+        keys = hash_examples(x) if keys is None else keys
         keys = [*keys, *(key + b"flipped" for key in keys if mirrored)]
         for key in keys:  # first, so that new examples do not replace these
             self._touch(key)
@@ -332,6 +333,11 @@ class Features:
             signatures.INFER_FEATURES, ({signatures.X: padded(one, size)} for one in parts)
         )
         return np.concatenate([result[signatures.FEATURES] for result in results])[: len(rows)]
+
+
+def hash_examples(x: Array) -> list[bytes]:
+    """Return each example's key in the cache: the hash of its type and bytes."""
+    return [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[:]]
 
 
 def compute_features(program: bytes, spec: TaskSpec, x: Array) -> Array:

@@ -28,7 +28,7 @@ from edgetrain.federated.learners.regression.learner import RegressionLearner
 from edgetrain.federated.learners.regression.table import tabulate
 from edgetrain.federated.learners.trees.learner import MIN_CACHED_EXAMPLES, TreesLearner
 from edgetrain.federated.learners.trees.serving import ForestLearner
-from edgetrain.models.runtime.features import Seen
+from edgetrain.models.runtime.features import Seen, hash_examples
 from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.models.runtime.native.trees import NativeKernels
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -137,6 +137,13 @@ class CachingLearner:
         self._bytes = 0
         self._lock = threading.Lock()
 
+    def recall_keys(self, data_id: str, x: Array) -> list[bytes]:
+        """Return the examples' keys in the cache of features. Hashing them in each round would take long."""
+        # No batch begins at the row -1.
+        cache = self.take_cache(data_id, -1) or {"keys": np.array(hash_examples(x), "V32")}
+        self.keep_cache(data_id, -1, cache)
+        return [*cache["keys"].tolist()]
+
     def take_cache(self, data_id: str, first_row: int) -> dict[str, Array]:
         """Remove and return a batch's cache, which is empty at first.
 
@@ -191,7 +198,7 @@ def sum_examples(
     held = held or _OF_PROGRAMS[program]
     spec = program.spec
     labels, weights = program.weigh_labels(x, y)
-    seen = program.features_of(x)
+    seen = None if spec.features is None else program.features_of(x, held.recall_keys(data_id, x))
     # The rows of a batch: its examples, and also its features, must fit the limit at 4 bytes for each number.
     # `spec.features` describes the frozen layers' output, and is None without any. `spec.seen` is that, or else
     # `spec.x`.
@@ -204,7 +211,7 @@ def sum_examples(
     losses = []
     for first in range(0, len(x), size):
         rows = slice(first, min(first + size, len(x)))
-        inputs = x[rows] if spec.features is None else seen(np.arange(first, rows.stop))
+        inputs = x[rows] if seen is None else seen(np.arange(first, rows.stop))
         batch = Batch(
             inputs.astype(np.float32, copy=False),
             labels[rows],

@@ -363,9 +363,9 @@ class TrainingProgram:
             answers[rows] = self._engine.infer(arrays, seen(rows))
         return answers
 
-    def features_of(self, x: Array) -> Seen:
-        """Return a function from rows of `x` to the output of the frozen layers."""
-        return self._features.of(x)
+    def features_of(self, x: Array, keys: Sequence[bytes] | None = None) -> Seen:
+        """Return a function from rows of `x` to the output of the frozen layers. For `keys` see `Features.of`."""
+        return self._features.of(x, keys=keys)
 
     @contextmanager
     def guard_features(self, guard: Callable[[], None]) -> Iterator[None]:

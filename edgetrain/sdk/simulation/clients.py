@@ -215,8 +215,8 @@ def start_workers(
             examples = sum(member.num_examples for member in read_run_index(stores, run).clients)
             if not needs_updates and isinstance(program, TrainingProgram) and can_join(run, program, examples):
                 joined = JoinedSums(stores, PROGRAMS, program, run)
-                # A standalone model is the learner's own, such as a forest, and has no network.
-                if program.spec.is_standalone:  # its own threads share the cores, and those of BLAS would only spin
+                # Forests and frozen layers have their own threads. In many short rounds, those of BLAS would only spin.
+                if program.spec.is_standalone or run.may_converge:
                     one_core.enter_context(loaded_libraries_limited_to(1))
             elif _is_light(run, program.spec, examples):
                 is_light = True

@@ -122,8 +122,8 @@ def export_program(
     if is_train_derived:
         del by_name[signatures.TRAIN]
     # For a model with a fast form, `stored_program_of` writes exactly the bytes of `TFLiteConverter`, so that the
-    # program keeps its id. `program_of` converts more quickly, and is used for all others.
-    convert = stored_program_of if network is None else program_of
+    # program keeps its id. `program_of` converts more quickly, and is used for all others, and for tokens.
+    convert = stored_program_of if network is None and not spec.token_inputs else program_of
     try:
         program = convert(by_name)
     except ConverterError as error:

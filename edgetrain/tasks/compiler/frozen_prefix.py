@@ -24,8 +24,9 @@ from edgetrain.contracts.tasks import ROUNDED_FEATURES
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.compiler.modes import fixed_modes
 from edgetrain.tasks.compiler.variables import NAMES, program_variables
-from edgetrain.tasks.keras_internals import Functional, get_keras_mask, run_graph
+from edgetrain.tasks.keras_internals import Functional, get_keras_mask, layers_within, run_graph
 from edgetrain.tasks.pretrained import rounding
+from edgetrain.tasks.pretrained.table import MARK
 
 #: The name of the features in the task's description, unless they are rounded.
 FEATURES: Final = "features"
@@ -227,8 +228,12 @@ def _over_joined(inputs: Sequence[Any], answer: Any) -> Any:
 def _is_repeatable(front: Any) -> bool:
     """Return whether frozen layers give the same output in training as in inference.
 
-    They may not, because a user's layer may draw random numbers.
+    They may not, because a user's layer may draw random numbers. Edgetrain's backbones do not.
     """
+    if all(
+        hasattr(one, MARK) or type(one) in (layers.InputLayer, Functional, Sequential) for one in layers_within(front)
+    ):
+        return True
     (example,) = front.inputs
     x = np.random.default_rng(SEED).random((2, *example.shape[1:]), np.float32)
     once, again = (np.asarray(front(x, training=training)) for training in (False, True))
