@@ -17,13 +17,11 @@ import numpy as np
 import pandas as pd
 from sklearn.compose import make_column_selector, make_column_transformer
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
-from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.impute import SimpleImputer
 from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.metrics import balanced_accuracy_score
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
-from sklearn.svm import LinearSVC
 
 import edgetrain
 from edgetrain.common.options import flag
@@ -116,14 +114,6 @@ REAL_CLIENTS: Final = {
     ),
     "storms": describe_real_clients("storms/storms.csv", "year", "status", "name", "category", "wind"),
 }
-WITH_TEXT: Final = {
-    "tweets": PublicTable(
-        "tweets/tweets.csv",
-        "sentiment",
-        {"client_column": "airline", "label_column": "sentiment", "text_column": "text"},
-    ),
-    "banking": PublicTable("banking/train.csv", "category", {"clients": CLIENTS, "text_column": "text"}),
-}
 
 
 def list_test_rows(table: PublicTable, path: Path, seed: int) -> dict[str, Any]:
@@ -180,21 +170,12 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
     trees = (HistGradientBoostingRegressor if y.dtype.kind == "f" else HistGradientBoostingClassifier)(
         random_state=seed
     )
-    if "text_column" in table.options:
-        linear = LinearSVC(random_state=seed)
-        trees.set_params(early_stopping=True)  # each round grows a tree for each class
     x = x.rename(columns=str)
 
     def score(estimator: Any) -> float:
         if table.has_rare_classes:
             estimator.set_params(class_weight="balanced")
-        encoder = make_encoder()
-        if text := table.options.get(
-            "text_column"
-        ):  # the trees take only dense inputs, so they get the commonest words
-            tfidf = TfidfVectorizer(max_features=None if estimator is linear else 500)
-            encoder = make_column_transformer((tfidf, text), sparse_threshold=float(estimator is linear))
-        model = make_pipeline(encoder, estimator).fit(x[~tested], y[~tested])
+        model = make_pipeline(make_encoder(), estimator).fit(x[~tested], y[~tested])
         if table.has_rare_classes:
             return float(balanced_accuracy_score(y[tested], model.predict(x[tested])))
         return float(model.score(x[tested], y[tested]))
@@ -229,7 +210,7 @@ def main() -> None:
     parser.add_argument(
         "--tables",
         nargs="+",
-        choices=TABLES | REAL_CLIENTS | WITH_TEXT,
+        choices=TABLES | REAL_CLIENTS,
         default=[*TABLES, *REAL_CLIENTS],
         metavar="NAME",
     )
@@ -241,7 +222,7 @@ def main() -> None:
         "| ---: | ---: |"
     )
     for name in arguments.tables:
-        table = (TABLES | REAL_CLIENTS | WITH_TEXT)[name]
+        table = (TABLES | REAL_CLIENTS)[name]
         if arguments.alpha is not None and "clients" in table.options:
             table = replace(table, options={**table.options, "alpha": arguments.alpha})
         path = (arguments.folder / table.path).absolute()

@@ -107,7 +107,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
     if survey.is_log and survey.source_column is None:
         reasons.append(LOOKS_LIKE_LOG)
-    return Proposal(task_source(survey, has_trees=has_trees), [*reasons, choice.reason], refine)
+    # The last reasons may share a line, which would bury the choice among the models for text.
+    reasons.insert(0 if survey.text_model else len(reasons), choice.reason)
+    return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
 
 
 def _propose_from_sample(request: TaskRequest, tables: Tables, choice: ModelChoice) -> Proposal:

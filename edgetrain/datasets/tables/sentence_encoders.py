@@ -15,6 +15,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts.columns import NO_TOKEN
 from edgetrain.datasets.tables.model_choice import TEXT_MODELS, ModelChoice
 from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.row_features import count_features
 from edgetrain.inputs.tables.tokens import Tokenizer
 from edgetrain.tasks.backbones import tokenizer
@@ -31,7 +32,13 @@ MIN_TOLD_MINUTES: Final = 1
 
 
 def adapt_to_text(survey: TableSurvey, choice: ModelChoice) -> TableSurvey:
-    """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can."""
+    """Return the survey with the chosen model for text. `Linear` solves an encoder's last layer if it can.
+
+    Raises:
+        DataFileInvalid: a column of free text is empty.
+    """
+    if not survey.is_sample and (empty := [name for name, texts in survey.text_samples.items() if not texts]):
+        raise DataFileInvalid(f"the column {empty[0]} is empty in all rows: expected text, or another --text-column")
     if choice.name not in TEXT_MODELS:
         return survey
     survey = replace(survey, text_model=choice.name, encoder=None if choice.name == HASHING else choice.name)
@@ -57,6 +64,8 @@ def explain_texts(survey: TableSurvey) -> list[str]:
     foreign = []
     tokens = 0.0
     for name, texts in survey.text_samples.items():
+        if not texts:
+            continue
         # One more token shows whether a text goes on.
         lengths = (replace(own, length=own.length + 1).encode(texts) != NO_TOKEN).sum(1)
         tokens += survey.rows * lengths.mean()
@@ -69,7 +78,8 @@ def explain_texts(survey: TableSurvey) -> list[str]:
         "All its words are hashed, too, and an empty cell is an empty text."
     ]
     if foreign:
-        reasons.append(f"The text in {listed(foreign)} does not look English, so try --model {MULTILINGUAL.name}.")
+        remedy = f"try --model {MULTILINGUAL.name} with a new task name"
+        reasons.append(f"The text in {listed(foreign)} does not look English, so {remedy}.")
     minutes = tokens * TOKEN_MILLISECONDS[survey.encoder] / 60_000
     if minutes >= MIN_TOLD_MINUTES and not survey.is_sample:
         reasons.append(f"Encoding all texts takes one core about {minutes:,.0f} min, and later runs reuse the result.")

@@ -374,7 +374,7 @@ def survey_tables(
         ),
         is_divided=options.clients is not None,
         is_log=is_logged,
-        text_samples={one.name: one.text_sample for one in surveys if one.text_sample},
+        text_samples={one.name: one.text_sample for one in surveys if one.is_text},
         is_sample=is_sample,
         # `table` and the positions are those of the last table.
         is_weighted=table.find(SAMPLE_WEIGHT) not in (None, *place_of.values(), *ignored),

@@ -21,7 +21,15 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.phases import track
-from edgetrain.contracts.columns import IGNORED, QUICK_DRAWS, SOURCE_COLUMN, WITH_RARE, column_entries, columns_document
+from edgetrain.contracts.columns import (
+    IGNORED,
+    NO_TOKEN,
+    QUICK_DRAWS,
+    SOURCE_COLUMN,
+    WITH_RARE,
+    column_entries,
+    columns_document,
+)
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_proven_marks
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
@@ -465,7 +473,12 @@ class Columns:
         if self.tokenizer is not None:
             of_texts = [place for one, place in zip(self.columns, places, strict=True) if isinstance(one, Text)]
             for number, place in enumerate(of_texts):
-                x[:, begin + number :: len(of_texts)] = self.tokenizer.encode(read_texts(table, place))
+                texts = read_texts(table, place)
+                ids = x[:, begin + number :: len(of_texts)] = self.tokenizer.encode(texts)
+                if alone:
+                    name = table.describe_column(place)
+                    table.note(f"Empty texts in {name}", np.array([not text for text in texts], bool))
+                    table.note(f"Texts in {name} that reach the limit of {ids.shape[1]} tokens", ids[:, -1] != NO_TOKEN)
         return x
 
     def _read_frame(self, frame: Any) -> Table:

@@ -171,12 +171,19 @@ def parse_instances(
     # A task that was generated from arrays has columns called `x[0]`, `x[1]` and so on, and reads a list as such a row.
     if are_positions(column.name for column in interface.columns):
         instances = [name_by_position(one) if isinstance(one, list) else one for one in instances]
+    if (column := find_only_text(interface)) is not None:
+        instances = [{column: one} if isinstance(one, str | None) else one for one in instances]
     if isinstance(instances[0], Mapping):
         return open_encoder(interface).parse_objects(instances, where, first, unit)
     # What remains are lists of numbers, which cannot hold categories, dates or text.
     if any(column.kind != "number" for column in interface.columns):
         raise InputInvalid(f"{rows[0]} is not an object: expected {describe_expected_instance(interface)}")
     return np.stack([parse_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])
+
+
+def find_only_text(interface: ModelInterface) -> str | None:
+    """Return the name of a model's column of free text, if it has no other column."""
+    return interface.columns[0].name if [column.kind for column in interface.columns] == ["text"] else None
 
 
 def read_file(

@@ -230,7 +230,7 @@ class Features:
                 features[number] = np.frombuffer(body, "<f4")
         wanted = [*missing.values()]
         order = self._order_by_length(examples.x, rows[[first for first, *_ in wanted]])
-        waiting = (wanted[position] for position in order)
+        waiting = map(wanted.__getitem__, order)
         while group := list(islice(waiting, self.at_once)):
             # Equal examples have one key, so only the first of them is computed, and all get its features.
             for numbers, fresh in zip(group, self._fresh(examples, [rows[first] for first, *_ in group]), strict=True):

@@ -10,7 +10,7 @@ into *features*, over which the learner sums. `spec` is a task's `task.json`, an
 
 import hashlib
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final, NoReturn
 from weakref import WeakKeyDictionary
@@ -97,7 +97,7 @@ class StandaloneProgram(TrainingProgram):
         del guard
         yield
 
-    def features_of(self, x: Array) -> Seen:
+    def features_of(self, x: Array, keys: Sequence[bytes] | None = None) -> Seen:  # noqa: ARG002 (no cache)
         """Return a function from row numbers to those rows of `x`. Without frozen layers, these are the features."""
         return x.__getitem__
 

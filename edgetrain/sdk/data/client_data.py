@@ -242,6 +242,8 @@ def store_clients(
         fault = f"task {task.name}: the {source.kind} data have no {side} examples: expected at least one"
         if str(side) == "test" and settings.get("hold_out", {}).get("share") == 0 and not source.has_common_test:
             fault += f"; only a regression does without them, so give a larger {option('test_share')}"
+            if source.kind in ("csv", "npz"):
+                fault += f", or a file of them as {option('public_test')}"
         elif str(side) == "test" and any(has_code(note, "sources") for note in source.notes):
             fault += (
                 "; their sources, such as people, are too few to test one and still train on each class: "

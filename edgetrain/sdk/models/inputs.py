@@ -55,7 +55,13 @@ from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.warehouse_files import gather_tables
 from edgetrain.inputs.tables.warehouses import survey_parts
-from edgetrain.models.inference.reading import MAX_WHOLE_BYTES, parse_instances, read_input_file, takes_option
+from edgetrain.models.inference.reading import (
+    MAX_WHOLE_BYTES,
+    find_only_text,
+    parse_instances,
+    read_input_file,
+    takes_option,
+)
 from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
 
 
@@ -162,7 +168,9 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
     columns: dict[Path, tuple[str, ...]] = {}
     for path in paths:
         if not path.exists():
-            raise UsageError(f"the rows are {path}, which does not exist: expected a file or a folder")
+            column = find_only_text(encoder.interface)
+            remedy = "" if column is None else f". In Python, give sentences as {{{column!r}: [...]}}"
+            raise UsageError(f"the rows are {path}, which does not exist: expected a file or a folder{remedy}")
         found, others = _choose_files(encoder, path) if path.is_dir() else ([path], [])
         for file in found:
             # An answer for a row names its own file and line. A log's windows run across the parts.

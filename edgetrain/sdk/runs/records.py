@@ -25,7 +25,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.coefficients import Coefficients
 from edgetrain.contracts.executions import Status
-from edgetrain.contracts.round_metrics import RoundChoice
+from edgetrain.contracts.round_metrics import EvaluatedRound, RoundChoice
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
@@ -295,7 +295,7 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         task=row.task,
         version=row.model_version,
         round=len(published),
-        stopped_because=_explain_stop(choice, coefficients),
+        stopped_because=_explain_stop(choice, coefficients) or _explain_convergence(federation, run, row),
         manifest_key=manifest_key,
         key=weights.key,
         sha256=weights.sha256,
@@ -305,6 +305,14 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
         verdict=verdict,
         coefficients=coefficients,
     )
+
+
+def _explain_convergence(federation: Federation, run: RunRecord, row: RunRow) -> str | None:
+    """Return that the run has ended because its refined layer has converged, or None if it has not."""
+    if not run.may_converge or run.is_regression:
+        return None
+    last = find_record(federation.runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound)
+    return "the layer has converged" if last is not None and last.has_converged else None
 
 
 def _explain_stop(choice: RoundChoice | None, coefficients: Coefficients | None) -> str | None:

@@ -50,7 +50,7 @@ def execute_rounds(
     # The results of the rounds to which the run may go back.
     candidates: dict[int, Measured] = {}
     with workers as (train, measure), reporter.counting("rounds") as count, ExitStack() as first_round:
-        if run.built.spec.token_inputs:
+        if run.built.spec.token_inputs and run.built.spec.features is not None:
             first_round.enter_context(showing_time(reporter.note, "Round 1", "encoding the texts, which is done once"))
 
         def report_round(evaluated: EvaluatedRound) -> None:

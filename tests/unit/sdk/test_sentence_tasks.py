@@ -12,7 +12,7 @@ from edgetrain.common import phases
 from edgetrain.common.reporter import Notes
 from edgetrain.contracts import DpSgd
 from edgetrain.datasets.tables import sentence_encoders
-from edgetrain.errors import HubUnavailable, TaskInvalid, UsageError
+from edgetrain.errors import DataFileInvalid, HubUnavailable, TaskInvalid, UsageError
 from edgetrain.federated.scaling.layout import find_layout
 from edgetrain.inputs.tables import row_features
 from edgetrain.inputs.tables.decoding import GAP, TOKENS, decode_row
@@ -114,6 +114,17 @@ def test_without_the_hub_only_the_default_gives_way_to_hashing(tmp_path, monkeyp
     assert describe_file() == (False, False)
 
 
+def test_an_empty_column_of_text_is_refused():
+    with pytest.raises(DataFileInvalid, match="the column note is empty in all rows"):
+        generate(ROWS.assign(note=""))
+
+
+def test_a_run_says_that_its_layer_has_converged():
+    result = edgetrain.simulate("notes", data=DataOptions(csv="rows.csv", text_column="note"), rounds=60, **QUICKLY)
+    assert len(result.run.rounds) < 60
+    assert result.run.model.stopped_because == "the layer has converged"
+
+
 def test_long_foreign_and_many_texts_are_mentioned(monkeypatch):
     assert not any(words in generate()[1] for words in ("which cuts", "English, so", "one core"))
     Path("notes.py").unlink()
@@ -122,7 +133,7 @@ def test_long_foreign_and_many_texts_are_mentioned(monkeypatch):
     notes = [f"rechnung {number:06}{'x' * (number < 150)}" for number in range(600)]
     _, said = generate(ROWS.assign(note=notes))
     assert f"the first {LENGTH} tokens of a text, which cuts about 25 % of those in note." in said
-    assert "The text in note does not look English, so try --model multilingual." in said
+    assert "The text in note does not look English, so try --model multilingual with a new task name." in said
     assert "takes one core about 3 min" in said
 
 

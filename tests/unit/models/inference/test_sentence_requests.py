@@ -6,10 +6,11 @@ import sys
 import pytest
 
 from edgetrain import limits
-from edgetrain.errors import ExtraMissing, InputInvalid
+from edgetrain.errors import ExtraMissing, InputInvalid, UsageError
 from edgetrain.inputs.tables import tokens
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body
+from edgetrain.sdk.models.inputs import read_parts
 from tests.helpers.fakes.predictors import use_matrices, write_notes
 
 
@@ -49,3 +50,28 @@ def test_the_missing_package_is_named(predictor, monkeypatch):
     monkeypatch.setitem(sys.modules, "tokenizers", None)
     with pytest.raises(ExtraMissing, match="pip install tokenizers"):
         ask(predictor, ("help", ""))
+
+
+def test_empty_and_long_texts_are_named(predictor):
+    empty, long = ask(predictor, ("help", "help"), ("", "help"), ("help", "help " * 9)).notes
+    assert empty.startswith("Empty texts in")
+    assert "note" in empty
+    assert empty.endswith(" 1")
+    assert "title that reach the limit" in long
+    assert long.endswith(" 2")
+
+
+def test_a_model_with_only_a_text_takes_bare_sentences(tmp_path, predictor):
+    (folder := tmp_path / "one").mkdir()
+    single = Predictor(write_notes(folder))
+    texts = ["my router is slow", None, "7"]
+    bare, named = (
+        single.predict(read_body(single, json.dumps({"instances": instances}).encode(), JSON)).values.tolist()
+        for instances in (texts, [{"note": text} for text in texts])
+    )
+    assert bare == named
+    with pytest.raises(InputInvalid, match="is not an object"):
+        read_body(predictor, b'{"instances": ["help"]}', JSON)
+    # A text in Python is a path, because a sentence could otherwise name a file.
+    with pytest.raises(UsageError, match=r"give sentences as \{'note': \[\.\.\.\]\}"):
+        read_parts(single.encoder, ["my router is slow"])

@@ -50,7 +50,7 @@ def test_every_module_finds_the_named_files_and_not_those_of_the_current_folder(
     temporary.mkdir()
     assert simulated(file, say=notes.append) == [STEP] * 2
     assert not [note for note in notes if "do not get" in note]
-    assert not list(temporary.glob("edgetrain-*"))
+    assert not list(temporary.glob("*edgetrain-*"))
 
 
 @pytest.mark.parametrize("on_path", ["app", "current"])
