@@ -29,7 +29,7 @@ from tests.helpers.fakes.hub import Hub
 from tests.helpers.matrix.commands import Refused, run_command
 from tests.helpers.sentences import LENGTH, WIDTH, tiny_encoder  # noqa: F401 (a fixture)
 
-pytestmark = pytest.mark.usefixtures("tiny_encoder")
+pytestmark = [pytest.mark.tensorflow, pytest.mark.usefixtures("tiny_encoder")]
 
 RNG = np.random.default_rng(0)
 TOPICS = RNG.choice(["invoice", "broken"], 600)
@@ -144,7 +144,6 @@ def test_pairs_are_of_two_columns_and_the_narrow_ones_come_first(monkeypatch):
     assert row_features.list_pairs(columns) == [(4, 5), (0, 4)]
 
 
-@pytest.mark.tensorflow
 def test_the_solved_layer_gets_the_counted_features():
     task, _ = generate(ROWS.assign(title=TOPICS, body=ROWS.note), text_column=["note", "title", "body"])
     spec = build_program(task).spec
@@ -205,7 +204,6 @@ LEARNED = {
 }
 
 
-@pytest.mark.tensorflow
 @pytest.mark.parametrize(("changes", "arguments", "is_solved", "floor"), LEARNED.values(), ids=LEARNED)
 def test_the_default_learns(changes, arguments, is_solved, floor):
     arguments = {"label_column": "label", "text_column": "note"} | QUICKLY | arguments
@@ -216,7 +214,6 @@ def test_the_default_learns(changes, arguments, is_solved, floor):
     assert ("class_thresholds = " in Path("notes.py").read_text()) == (metric == "balanced_accuracy")
 
 
-@pytest.mark.tensorflow
 def test_a_private_task_with_numbers_has_a_hidden_layer_and_scales_them():
     run_command("tasks", "new", "notes", *PUBLIC, "--bounds", "heat=0:40")
     task = get_task("notes.py")
@@ -228,7 +225,6 @@ def test_a_private_task_with_numbers_has_a_hidden_layer_and_scales_them():
     np.testing.assert_allclose(features[:, find_layout(spec).places], heat.to_frame(), rtol=1e-4)
 
 
-@pytest.mark.tensorflow
 def test_the_first_round_shows_that_it_encodes(monkeypatch):
     monkeypatch.setattr(phases, "QUIET_SECONDS", 0)
     monkeypatch.setattr(phases, "TICK_SECONDS", 0.001)
@@ -277,7 +273,6 @@ def deployment(cloud):
     return found
 
 
-@pytest.mark.tensorflow
 def test_a_deployed_task_keeps_its_model_if_its_file_is_generated_again(deployment):
     for named, has_encoder in (("network", False), (None, False), ("minilm", True), (None, True)):
         deployment.import_data("notes", data="rows.csv", text_column="note", clients=2, model=named)

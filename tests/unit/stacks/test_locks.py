@@ -144,8 +144,9 @@ def test_only_operators_install_what_aws_login_needs() -> None:
     assert [lock.stem for lock in LOCKS if "awscrt" in locked(lock)] == ["dev", "product"]
 
 
-def test_only_the_whole_product_installs_the_hubs_client() -> None:
-    assert [lock.stem for lock in LOCKS if "huggingface-hub" in locked(lock)] == ["dev", "product"]
+def test_no_layer_and_no_container_image_has_the_hubs_client() -> None:
+    """Owners install `device.lock` without --no-deps, so it has all that `tokenizers` requires."""
+    assert [lock.stem for lock in LOCKS if "huggingface-hub" in locked(lock)] == ["dev", "device", "product"]
 
 
 def test_each_range_is_written_once() -> None:

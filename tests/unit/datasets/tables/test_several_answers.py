@@ -44,7 +44,7 @@ def write(frame, name="parts.csv"):
     return name
 
 
-def read(data, task="parts", **options):
+def read(data, task="castings", **options):
     """Return the task, its labels in the order of `INPUTS`, and its source."""
     given = gather_arguments(task=task, data=data, clients=1, test_share=0, **options)
     with task_and_data(given, Notes([].append)) as (found, source):
@@ -57,7 +57,7 @@ def read(data, task="parts", **options):
 def generate(frame=None, **options):
     """Return the variables of a new task's file, whose model is not built."""
     sample = None if frame is None else write(frame)
-    return runpy.run_path(str(new_task("parts", sample=sample, progress=False, **options)))
+    return runpy.run_path(str(new_task("castings", sample=sample, progress=False, **options)))
 
 
 @pytest.mark.parametrize("form", [";".join, " | ".join, ", ".join, repr])
@@ -101,7 +101,7 @@ def test_the_repeated_option_is_recorded_and_changes_neither_labels_nor_the_data
     assert "--label-column crack --label-column leak --label-column rust" in " ".join(named.import_options)
     assert read("parts.csv")[2].description() == named.description()
     assert read("parts.csv", label_column=[*FLAGS][::-1])[1] == y
-    with pytest.raises(UsageError, match="names crack, damp, but task parts predicts crack, leak, rust"):
+    with pytest.raises(UsageError, match="names crack, damp, but task castings predicts crack, leak, rust"):
         read("parts.csv", label_column=["crack", "damp"])
 
 
@@ -126,7 +126,7 @@ def test_classes_beside_numbers_give_a_head_each():
 
 def test_a_sample_may_lack_a_tag_or_a_yes():
     assert generate(TAGGED, classes=[*FLAGS, "dent"], label_column="defects")["labels"] == (*FLAGS, "dent")
-    Path("parts.py").unlink()
+    Path("castings.py").unlink()
     assert generate(FLAGGED.assign(leak=0), label_column=[*FLAGS])["kind"] == "multilabel"
 
 
@@ -189,31 +189,31 @@ def test_an_import_names_a_new_tag_and_an_update_adds_it():
     write(TAGGED.assign(defects=TAGGED.defects.replace("rust", "dent;Rust")))
     with pytest.raises(DataFileInvalid, match=r"the new class 'dent'.*tasks update"):
         read("parts.csv")
-    assert update_task("parts", data="parts.csv", progress=False).classes == ("dent",)
-    assert get_task("parts").labels == (*FLAGS, "dent")
+    assert update_task("castings", data="parts.csv", progress=False).classes == ("dent",)
+    assert get_task("castings").labels == (*FLAGS, "dent")
 
 
 def test_an_update_takes_no_label_and_no_copy_of_one_as_an_input():
     read(write(FLAGGED), label_column=[*FLAGS])
     write(FLAGGED.assign(again=FLAGGED.rust, heat=np.sin(range(ROWS))))
-    assert update_task("parts", data="parts.csv", label_column=[*FLAGS], progress=False).columns == ("heat",)
+    assert update_task("castings", data="parts.csv", label_column=[*FLAGS], progress=False).columns == ("heat",)
 
 
 def test_a_head_gets_new_classes_and_an_owner_skips_them():
     generate(MIXED, label_column=["grade", "cost"])
-    source = TaskFile(Path("parts.py").read_bytes())
+    source = TaskFile(Path("castings.py").read_bytes())
     source.grow(read(FLAGGED, "other")[0], Growth(head_classes={"grade": ["D"]}))
     assert '    "grade": ["A", "B", "C", "D"],' in source.lines
     heads = (Head(name="grade", kind="classification", shape=(2,), labels=("A", "B")),)
-    form = Form.create("parts", "regression", ("grade_A", "grade_B"), None, None, heads)
-    table, skipped = form.skip_new_labels(table_of_frame("parts", MIXED))
+    form = Form.create("castings", "regression", ("grade_A", "grade_B"), None, None, heads)
+    table, skipped = form.skip_new_labels(table_of_frame("castings", MIXED))
     assert (len(table), skipped) == (80, {"C": 40})
 
 
 @pytest.mark.parametrize(("frame", "label"), [(TAGGED, "defects"), (FLAGGED, [*FLAGS])])
 def test_the_counterpart_has_the_same_answers(frame, label):
     read(write(frame), label_column=label)
-    task, y, _ = read("parts.csv", "parts_trees")
+    task, y, _ = read("parts.csv", "castings_trees")
     assert (task.labels, task.columns.names, y) == ((*FLAGS,), (*INPUTS,), FLAGS.to_numpy().tolist())
 
 

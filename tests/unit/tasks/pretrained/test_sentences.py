@@ -19,7 +19,7 @@ from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 from tests.helpers.sentences import LENGTH, TOKENIZER, WIDTH, tiny_encoder  # noqa: F401 (a fixture)
 
-pytestmark = pytest.mark.usefixtures("tiny_encoder")
+pytestmark = [pytest.mark.tensorflow, pytest.mark.usefixtures("tiny_encoder")]
 
 TASK = """
 import edgetrain
