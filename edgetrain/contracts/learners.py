@@ -16,6 +16,8 @@ from edgetrain.migrations.records.task_spec import read_learner_settings, write_
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
+#: Prefix of the names of the tensors in which trees and regressions keep their linear terms.
+LINEAR: Final = "linear_"
 #: For `Trees`, some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear
 #: model from which the trees start. So a run does not count them as rounds without improvement.
 LAST_ROUND_WITHOUT_TREE: Final = 8

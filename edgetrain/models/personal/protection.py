@@ -15,9 +15,9 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
+from edgetrain.contracts.learners import LINEAR
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.learners.trees.arithmetic import to_float32
-from edgetrain.federated.learners.trees.linear_part import LINEAR
 from edgetrain.models.personal.classes import Output, count_classes, find_scarce, infer_outputs, name_scarce
 from edgetrain.models.personal.examples import Examples
 from edgetrain.models.runtime.training_program import TrainingProgram

@@ -23,9 +23,10 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.learners import LINEAR
 from edgetrain.federated.learners.trees.features import Feature, list_features
 from edgetrain.federated.learners.trees.forest import BY_NODE, Forest
-from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, LINEAR, NUMBER, LinearPart
+from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import Objective
 from edgetrain.inputs.tables.matching import InputMatch, NameMatch
 from edgetrain.limits import NEVER_LOGIT

@@ -18,10 +18,10 @@ from typing import Final, get_args
 from edgetrain import limits
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, DataIndex, MaskedBytes, RunInput, TaskSpec
+from edgetrain.contracts.learners import LINEAR
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.headers import DTYPE_BYTES
-from edgetrain.federated.learners.trees.linear_part import LINEAR
 from edgetrain.server.validation.workload import count_largest_client
 
 #: Python and the libraries of a function.

@@ -38,7 +38,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.drift import Counts
-from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.learners import LINEAR, Trees
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.fleet.histograms import trim_counts
 from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, Step
@@ -49,7 +49,7 @@ from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest, read_linear_part, read_tensors, require_valid
 from edgetrain.federated.learners.trees.growing import EXPLORING_ROUNDS, Grower, Growth
 from edgetrain.federated.learners.trees.histograms import convert_cells
-from edgetrain.federated.learners.trees.linear_part import LINEAR, LinearPart
+from edgetrain.federated.learners.trees.linear_part import LinearPart
 from edgetrain.federated.learners.trees.linear_start import LINEAR_ROUNDS, Counted, LinearStart
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Scales
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channels, count_terms

@@ -17,9 +17,8 @@ from typing import Final, Self
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.contracts.learners import LINEAR
 
-#: Prefix of the tensors' names in a model.
-LINEAR: Final = "linear_"
 #: Each tensor's type, and a letter for each of its axes: D counts the terms, and K the scores.
 LAYOUT: Final = {
     "feature": ("int32", "D"),
