@@ -16,6 +16,7 @@ from typing import Final, Self
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts.learners import LINEAR
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.learners.base import Model
 from edgetrain.federated.learners.trees import linear_part
@@ -84,7 +85,7 @@ class Forest:
             DataInvalid: the model is not a forest with these features and this number of scores.
         """
         tensors = read_tensors(model, LAYOUT, {"K": outputs, "C": _count_codes(features)})
-        forest = cls(**tensors, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
+        forest = cls(**tensors, linear=read_linear_part(model, LINEAR, len(features), outputs))
         nodes = np.arange(len(forest.left))
         left = forest.left
         # Every walk ends if a leaf sends no example to the right, and every other node leads to later ones.
