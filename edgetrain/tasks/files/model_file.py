@@ -46,6 +46,8 @@ from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
 if TYPE_CHECKING:
     import keras
 
+#: The default `program_batch` with a tokenizer. Checking an encoder on 20 texts of full length takes gigabytes.
+TEXTS_BATCH: Final = 4
 MODEL: Final = "model"
 #: Variables in the file that have the same meaning as a task's attributes.
 TAKEN: Final = (
@@ -174,6 +176,8 @@ def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None =
     attributes, settings = read_variables(module, path)
     if "columns" in settings:
         example = (settings["columns"].width,)
+        if settings["columns"].tokenizer is not None:
+            settings.setdefault("program_batch", TEXTS_BATCH)
     if isinstance(declared := settings.get("input_kind"), InputSettings):
         example = declared.shape or example
     if "x" in settings:

@@ -97,6 +97,11 @@ def test_features_are_the_sentence_the_scaled_inputs_and_the_bends_of_numbers():
     np.testing.assert_allclose(bends, [[0.2, 0.7, 0, 0, 0, 0], [0, 0, 1.5, 1, 0.5, 0]], atol=1e-5)
 
 
+def test_a_task_with_a_tokenizer_has_small_batches_by_default(tmp_path):
+    (file := tmp_path / "topics.py").write_text(TASK.replace("{}", "features").replace("program_batch = 2", ""))
+    assert get_task(str(file)).program_batch == 4
+
+
 def test_other_tokens_are_refused():
     for tokenizer in (None, Tokenizer(TOKENIZER + " ", LENGTH)):
         with pytest.raises(TaskInvalid, match=r'tokenizer\("minilm"\)'):
