@@ -25,6 +25,7 @@ WRITING_MODE = re.compile(r"'(?:[wax]|r\+)[bt+]*(?::\w*)?'|.*O_(WRONLY|RDWR|CREA
 #: The reason -> the modules in `edgetrain/`, with their numbers of such calls.
 ALLOWED = {
     "they are the implementation": {"common/whole_files.py": 9, "common/whole_folders.py": 4},
+    "a cache's checksum shows an unfinished file": {"models/runtime/saved_features.py": 1},
     "the path is one that they have staged": {
         "cli/demos/loop/night_scenes.py": 1,
         "sdk/models/exports.py": 1,
