@@ -66,7 +66,7 @@ def has_dates(document: Mapping[str, Any] | None) -> bool:
 
 
 def without_tokenizer_file(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a stored form in which only its checksum stands for the tokenizer's large file."""
+    """Return a stored form without the tokenizer's large file. Its checksum stays."""
     return {name: value for name, value in document.items() if name != TOKENIZER_FILE}
 
 
@@ -74,7 +74,7 @@ def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | No
     """Return the part of a stored form that says what a model's inputs mean.
 
     That is all but the notations, `IGNORED`, `WITH_RARE`, `SOURCE_COLUMN` and `QUICK_DRAWS`.
-    A tokenizer's checksum stands for its file, whose compressed bytes may differ between machines.
+    Of a tokenizer's file, only the checksum stays, because the compressed bytes may differ between machines.
     Imported data record the checksum of this part, so a change to the rest needs no new import.
     """
     if document is None:

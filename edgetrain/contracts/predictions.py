@@ -46,7 +46,7 @@ class ImageInput(ImageFit):
 
 
 class TextInput(Contract):
-    """What a graph needs of a trainer's `text_input`: the id with which its texts are padded.
+    """The part of a trainer's `text_input` that its graph needs: the token id for padding.
 
     If the trainer reads its own data, its `task.json` has no columns, and their stored form is here.
     """

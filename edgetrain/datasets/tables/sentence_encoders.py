@@ -27,7 +27,7 @@ LONG_WORD: Final = re.compile(r"(?<![\w@#/.])[^\W\d_]{4,}(?![\w/@])")
 MIN_ENGLISH_SHARE: Final = 0.55
 #: The milliseconds in which one core encodes a token, by the encoder's name.
 TOKEN_MILLISECONDS: Final = {MINILM.name: 0.25, MULTILINGUAL.name: 0.5}
-#: The user is told how long encoding takes if it is at least this many minutes.
+#: From this many minutes, a new task states its encoding time.
 MIN_TOLD_MINUTES: Final = 1
 
 
@@ -66,7 +66,7 @@ def explain_texts(survey: TableSurvey) -> list[str]:
     for name, texts in survey.text_samples.items():
         if not texts:
             continue
-        # One more token shows whether a text goes on.
+        # One more token shows whether a text exceeds the limit.
         lengths = (replace(own, length=own.length + 1).encode(texts) != NO_TOKEN).sum(1)
         tokens += survey.rows * lengths.mean()
         if share := (lengths > own.length).mean():

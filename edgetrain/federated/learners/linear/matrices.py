@@ -89,7 +89,7 @@ def multiply_features(digits: list[DigitMatrix], kernel: Float64, largest: Float
 
 
 def compute_digit_unit(place: int, count: int) -> float:
-    """Return what a 1 stands for in the digit at this place, among `count` digits."""
+    """Return the place value of one of `count` digits."""
     return compute_range(count)[0] * (1 << DIGIT_BITS * place)
 
 

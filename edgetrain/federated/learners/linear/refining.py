@@ -118,7 +118,8 @@ class RefiningLearner(Learner):
         search, work = self._read_model(model, step) or (None, {})
         cache = batch.cache
         # The moments are sent in each round, because the server may keep no totals.
-        chosen = np.arange(0 if self._is_wide else self._features) if search is None else search.chosen
+        first_count = 0 if self._is_wide else self._features
+        chosen = np.arange(first_count) if search is None else search.chosen
         if "chosen" not in cache or not np.array_equal(cache["chosen"], chosen):
             padded = np.zeros((len(x), self._solver.width), np.float32)
             padded[:, : len(chosen)] = x[:, chosen]
