@@ -26,7 +26,8 @@ def python_with(folder: Path, *packages: str, base: Path | None = None) -> Path:
     """
     python = folder / "bin" / "python"
     subprocess.run(uv_command("venv", "--quiet", "--python", sys.executable, str(folder)), check=True)
-    others = [*([_find_packages(base)] if base else []), sysconfig.get_path("purelib"), ROOT]
+    # The project comes first, because Hershey-Fonts installs a package that is called `tests`, too.
+    others = [ROOT, *([_find_packages(base)] if base else []), sysconfig.get_path("purelib")]
     (_find_packages(folder) / "tests.pth").write_text("".join(f"{other}\n" for other in others))
     # Unlike uv, pip follows the machine's pip.conf, which may offer a PyTorch without CUDA: that saves 3 GB.
     install = ("--python", str(python), "install", "--quiet", "--no-compile", "--no-warn-conflicts", *packages)
