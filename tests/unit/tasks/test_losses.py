@@ -78,7 +78,7 @@ def check(of: Any, y: Any, loss: Any) -> None:
         np.testing.assert_allclose(gradient, RATE * theirs, rtol=1e-3, atol=1e-5)
 
 
-@pytest.mark.parametrize("name", sorted(LOSSES.keys() - {"centres", "regions", "soft_regions"}))
+@pytest.mark.parametrize("name", sorted(name for name, kind in LOSSES.items() if kind not in ("detection", "survival")))
 def test_a_program_minimises_kerass_loss(name):
     kind = LOSSES[name]
     ending = "softplus" if name == "poisson" else None  # requires positive numbers
