@@ -39,9 +39,10 @@ def find_change(root: Path, since: str | None = None) -> Change | None:
         raise ValueError(f"SINCE is {since!r}: expected a commit or a branch that shares history with this one")
     if not base:
         return None
-    difference = ("diff", "--name-only", "--no-renames", "--relative", "-z", base)
-    tracked = _git(root, *difference)
-    with_new_tests = _git(root, *difference, "-G", "^ *(async )?def test_", "--", "*.py")
+    difference = ("diff", "--name-only", "--relative", "-z", base)
+    tracked = _git(root, *difference, "--no-renames")
+    # The tests of a file that has only moved are not new. `-l0` looks for moves among any number of files.
+    with_new_tests = _git(root, *difference, "--find-renames", "-l0", "-G", "^ *(async )?def test_", "--", "*.py")
     untracked = _git(root, "ls-files", "--others", "--exclude-standard", "-z")
     if tracked is None or with_new_tests is None or untracked is None:
         return None

@@ -62,13 +62,15 @@ def test_without_history_the_change_is_unknown(clone, tmp_path):
 def test_a_new_test_is_told_from_an_edited_one(clone):
     for name in ("test_edited.py", "test_grown.py"):
         (clone / name).write_text("def test_one():\n    pass\n")
+    (clone / "test_here.py").write_text("def test_that_moves():\n    assert 1 + 1 == 2\n")
     git(clone, "add", ".")
     git(clone, "commit", "-m", "tests")
+    git(clone, "mv", "test_here.py", "test_there.py")
     (clone / "test_edited.py").write_text("def test_one():\n    assert True\n")
     (clone / "test_grown.py").write_text("def test_one():\n    pass\ndef test_two():\n    pass\n")
     (clone / "test_untracked.py").touch()
     change = find_change(clone, "HEAD")
-    assert change.files - change.with_new_tests == {"test_edited.py"}
+    assert change.files - change.with_new_tests == {"test_edited.py", "test_here.py", "test_there.py"}
     assert change.with_new_tests == {"test_grown.py", "test_untracked.py"}
 
 
