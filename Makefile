@@ -165,7 +165,7 @@ test-e2e: $(INSTALLED) ## test the web app in a real browser (Chromium), with th
 	$(BIN)/python -m pytest tests/e2e
 
 .PHONY: test-faults
-test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make test-all` tests a sample)
+test-faults: $(INSTALLED) ## test every fault of tests/faults/README.md (`make test-all` tests a sample)
 	$(BIN)/python -m pytest --capture=no tests/faults --all-faults --write-table
 
 .PHONY: test-grants

@@ -75,7 +75,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--life-seeds", type=int, default=0, help="further sequences of an operator's actions to try")
     parser.addoption("--whole-matrix", action="store_true", help="try all pairs, and not a sample (make test-matrix)")
     parser.addoption("--matrix-seed", type=int, default=10, help="which cells of the matrix are trained")
-    parser.addoption("--write-table", action="store_true", help="write the tables of docs/reference/faults.md")
+    parser.addoption("--write-table", action="store_true", help="write the tables of tests/faults/README.md")
 
 
 def kind_of(path: Path) -> str:

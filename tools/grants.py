@@ -1,4 +1,4 @@
-"""Write the tables of docs/reference/grants.md from the snapshots of the templates."""
+"""Write the tables of tests/infrastructure/grants.md from the snapshots of the templates."""
 
 import json
 import re
@@ -19,8 +19,7 @@ from tests.helpers.templates.reading import (
 )
 from tools import pages
 
-DOCS: Final = Path(__file__).parents[1] / "docs"
-PAGE: Final = DOCS / "reference" / "grants.md"
+PAGE: Final = Path(__file__).parents[1] / "tests" / "infrastructure" / "grants.md"
 #: A reference to a resource or to a pseudo parameter such as `AWS::Region`.
 REFERENCE: Final = re.compile(r"\$\{(?:AWS::)?([A-Za-z]+)(?:\.Arn)?\}")
 #: The marker of each table -> its stacks.

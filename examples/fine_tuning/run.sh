@@ -3,9 +3,9 @@
 set -ex
 cd "$(dirname "$0")"
 python make_images.py
-edgetrain simulate --task materials --images images --save materials-model
+edgetrain simulate --task materials --data images --save materials-model
 edgetrain up --detach
-edgetrain data import --task materials --images images
+edgetrain data import --task materials --data images
 edgetrain federate --task materials --promote
 edgetrain models rollout materials 1
 edgetrain devices enrol bench | sh
@@ -14,6 +14,6 @@ edgetrain down
 pip install huggingface-hub kagglehub regex sentencepiece tokenizers
 pip install --no-deps keras-hub
 edgetrain tasks show surfaces.py
-edgetrain simulate --task surfaces.py --images images --rounds 5
+edgetrain simulate --task surfaces.py --data images --rounds 5
 python write_letters.py
-edgetrain simulate --task greek.py --images greek --rounds 3
+edgetrain simulate --task greek.py --data greek --rounds 3

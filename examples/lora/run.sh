@@ -4,4 +4,4 @@ set -ex
 cd "$(dirname "$0")"
 python pretrain.py
 edgetrain tasks show adapted.py
-edgetrain simulate --task adapted.py --npz slanted --rounds 5
+edgetrain simulate --task adapted.py --data slanted --rounds 5

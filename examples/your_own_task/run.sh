@@ -8,7 +8,7 @@ edgetrain tasks new activity
 edgetrain tasks show activity.py
 python cut_windows.py
 edgetrain up --detach
-edgetrain data import --task activity.py --npz windows
+edgetrain data import --task activity.py --data windows
 edgetrain federate --task activity.py --rounds 6 --clients-per-round 8 --run-id activity-1
 edgetrain models list
 edgetrain models download activity --out model

@@ -1,4 +1,4 @@
-"""Update docs/reference/aws-tests.md: the result and time of each test in each cloud."""
+"""Update tests/account/README.md: the result and time of each test in each cloud."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -9,7 +9,7 @@ import pytest
 from tests.helpers.project import ROOT
 from tools import pages
 
-PAGE = ROOT / "docs" / "reference" / "aws-tests.md"
+PAGE = ROOT / "tests" / "account" / "README.md"
 #: Table columns after feature and test.
 CLOUDS = ("embedded cloud", "AWS")
 NOT_YET = "not yet run"

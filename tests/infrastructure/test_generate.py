@@ -20,7 +20,7 @@ REMOVED = (
     *("web/tests/golden/suppression.json", "tests/infrastructure/snapshots/*.json", "docs/reference/*.schema.json"),
 )
 WITH_TABLES = (
-    *("docs/reference/grants.md", "docs/reference/run-input.md", "docs/reference/metrics.md"),
+    *("tests/infrastructure/grants.md", "docs/reference/run-input.md", "docs/reference/metrics.md"),
     *("docs/deploying.md", "docs/fleets.md"),
 )
 

@@ -1,4 +1,4 @@
-"""docs/reference/grants.md lists the deployed grants."""
+"""tests/infrastructure/grants.md lists the deployed grants."""
 
 import re
 

@@ -1,6 +1,6 @@
 """Routes share functions, and so their rights. None may get one over data that its callers must not reach.
 
-The rights are those of the deployed role behind each route, which docs/reference/grants.md lists.
+The rights are those of the deployed role behind each route, which tests/infrastructure/grants.md lists.
 """
 
 from fnmatch import fnmatchcase

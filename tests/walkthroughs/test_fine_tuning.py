@@ -46,7 +46,7 @@ def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> N
     finally:
         process.stop(tmp_path / "cloud")
     shown = reader.text
-    generated = printed["edgetrain simulate --task materials --images images --save materials-model"]
+    generated = printed["edgetrain simulate --task materials --data images --save materials-model"]
     for line in ("because the images have 8 bits and 96 pixels", "backbones.efficientnet(224),"):
         assert line in generated + (reader.folder / "materials.py").read_text()
         assert line in shown

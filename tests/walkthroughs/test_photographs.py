@@ -47,9 +47,12 @@ def followed(reader: Reader, image: Path, instead: dict[str, str]) -> tuple[list
     printed = reader.follow(instead=UP | instead, left_out=("edgetrain down ",))
     central, federated = (printed[f"edgetrain {verb} --task detection"] for verb in ("train", "federate"))
     assert "detection version 1 is live" in central
-    assert (reader.folder / "boxes.jpg").is_file()
     assert "version 2 is live" in printed["edgetrain models promote detection --version 2 --force"]
+    reader.run("edgetrain users add me --scopes detect")
+    reader.run("edgetrain detect new.jpg --task detection --user me --out boxes.jpg")
+    assert (reader.folder / "boxes.jpg").is_file()
     answer = json.loads(reader.run("edgetrain detect new.jpg --task detection --user me --json 2>/dev/null"))
+    assert answer["detections"][0]["label"] in printed["edgetrain predict detection new.jpg"]
     (of_device,) = (text for command, text in printed.items() if command.startswith("edgetrain device run"))
     (seen,) = (json.loads(line) for line in of_device.splitlines() if line.startswith("{"))
     assert seen["version"] == 2

@@ -13,7 +13,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from localcloud.iam.authoriser import Observed
 from tests.helpers.templates.reading import listed
 
-#: Actions of AWS services under the role, not of this project's code (docs/reference/grants.md).
+#: Actions of AWS services under the role, not of this project's code (tests/infrastructure/grants.md).
 BY_SERVICES: Final = (
     *("xray:", "logs:", "events:", "states:DescribeExecution", "states:StopExecution"),
     *("ecr:", "cloudwatch:PutMetricData"),

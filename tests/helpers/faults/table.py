@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.helpers.faults.players import BROKEN, HOWS, Verdict
 from tools import pages
 
-PAGE = Path(__file__).parents[3] / "docs" / "reference" / "faults.md"
+PAGE = Path(__file__).parents[2] / "faults" / "README.md"
 
 
 def show_table(verdicts: Sequence[Verdict], played: str) -> str:

@@ -14,7 +14,7 @@ class Refusal:
 
     Attributes:
         where: the values of some axes that all its cells have.
-        why: the reason and the remedy, for the manual.
+        why: the reason and the remedy.
         remedies: words that the message must have, each with what changes in a cell if the user follows them.
     """
 

@@ -1,6 +1,6 @@
 """What only an AWS account can decide: many receipts at once, a round's overhead, and arm64 compared with x86-64.
 
-Figures go into docs/reference/aws-tests.md by `record_property`; none is asserted.
+Figures go into tests/account/README.md by `record_property`; none is asserted.
 """
 
 from collections.abc import Callable

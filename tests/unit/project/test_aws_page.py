@@ -1,4 +1,4 @@
-"""The table in docs/reference/aws-tests.md."""
+"""The table in tests/account/README.md."""
 
 from types import SimpleNamespace
 
@@ -82,7 +82,7 @@ def test_what_comes_of_tests_is_recorded_by_their_marks():
 
 def test_every_row_of_the_page_is_a_test_that_bears_the_mark():
     """This fails if a test is renamed without its row."""
-    page = (ROOT / "docs" / "reference" / "aws-tests.md").read_text()
+    page = (ROOT / "tests" / "account" / "README.md").read_text()
     named = [line.split("|")[2].strip(" `") for line in page.splitlines() if line.startswith("| ") and "::" in line]
     assert named
     for test_id in named:

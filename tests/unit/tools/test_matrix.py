@@ -1,4 +1,4 @@
-"""The matrix covers what it claims, and the manual has its table."""
+"""The matrix covers what it claims."""
 
 from itertools import combinations
 
@@ -8,11 +8,6 @@ from tests.helpers.matrix.cells import MODELS, PLACES, PROTECTIONS, list_cells
 from tests.helpers.matrix.choosing import assign_checks, choose_covering
 from tests.helpers.matrix.data import WRITERS
 from tests.helpers.matrix.refusals import REFUSALS, find_refusal
-from tools import matrix, pages
-
-
-def test_the_manual_has_the_table():
-    assert pages.standing(matrix.PAGE, "matrix") == matrix.format_table(), "run: make generate"
 
 
 def test_every_kind_of_input_has_data():
