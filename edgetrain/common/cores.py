@@ -37,7 +37,7 @@ def usable_cores(*most: int | None) -> int:
 
 def visible_cores() -> int:
     """Return the cores on which this process may run. Numerical libraries start a thread for each."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return os.process_cpu_count() or 1
 
 
 @cache

@@ -56,18 +56,22 @@ def remove_abandoned(parent: Path) -> None:
     """
     for number in count():
         scratch = parent / f"{PREFIX}{number}"
-        if not os.path.lexists(scratch):
-            if number >= MIN_CHECKED - 1:
-                return
-            continue
-        with suppress(OSError):  # it is in use, is another user's, or cannot be locked here
-            handle = _open_folder(scratch)
-            try:
-                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                if _is_still_named(handle, scratch):
-                    shutil.rmtree(scratch)
-            finally:
-                os.close(handle)
+        if os.path.lexists(scratch):
+            remove_unlocked(scratch)
+        elif number >= MIN_CHECKED - 1:
+            return
+
+
+def remove_unlocked(folder: Path) -> None:
+    """Remove a folder that `create_locked` has made, unless its process still holds the lock."""
+    with suppress(OSError):  # it is in use, is another user's, or cannot be locked here
+        handle = _open_folder(folder)
+        try:
+            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if _is_still_named(handle, folder):
+                shutil.rmtree(folder)
+        finally:
+            os.close(handle)
 
 
 def create_locked(folder: Path) -> int | None:

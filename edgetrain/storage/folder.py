@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.pieces import Body, buffers_of, pieces_of, sha256_of_file
+from edgetrain.common.whole_files import sync_to_disk
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import ByteSource
 from edgetrain.storage.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
@@ -189,11 +190,7 @@ class DurableFolder(FolderStore):
         written = writer.store()
         # A new name is on the disk only once its folder is synced, and the folders above may be new too.
         for folder in Path(key).parents:
-            handle = os.open(self._folder / folder, os.O_RDONLY)
-            try:
-                os.fsync(handle)
-            finally:
-                os.close(handle)
+            sync_to_disk(self._folder / folder)
         return written
 
 

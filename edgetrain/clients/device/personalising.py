@@ -41,9 +41,10 @@ from edgetrain.clients.device.models import Models, Running
 from edgetrain.clients.device.own_model import can_take_weights
 from edgetrain.clients.device.personal_store import FAILURES, PersonalStore
 from edgetrain.clients.device.threads import describe_error
-from edgetrain.clients.device.trained_examples import is_in_round, open_sides
+from edgetrain.clients.device.trained_examples import open_sides
 from edgetrain.clients.shared.results import hash_versions, list_versions
 from edgetrain.common.cores import usable_cores
+from edgetrain.common.locks import is_locked
 from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.printable import shortened
@@ -345,7 +346,7 @@ class Personaliser:
 
     def _explain_pause(self) -> str | None:
         """Return why the work has to wait now, if it has to."""
-        if is_in_round(self._training):
+        if is_locked(self._training):  # by `mark_round`
             return "a round needs the cores"
         wanted = self._options.only_when
         # Only the battery's state is used, so any number of examples will do.

@@ -6,8 +6,6 @@ while another trains, but no two can do the same job.
 """
 
 import errno
-import fcntl
-import os
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -49,6 +47,7 @@ from edgetrain.clients.device.training import RETRY_SECONDS, Contribution, Train
 from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
+from edgetrain.common.locks import locked
 from edgetrain.common.p256 import PrivateKey
 from edgetrain.common.text.addresses import find_address
 from edgetrain.contracts import SiteData
@@ -210,17 +209,15 @@ def create_personaliser(
 def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
     """Create the folder for doubtful images, and lock it until `locks` ends."""
     disk = Disk()
+
+    def refuse() -> None:
+        raise UsageError(f"another process keeps images in {keep.folder}: expected a separate folder for each")
+
     try:
         keep.folder.mkdir(parents=True, exist_ok=True)
-        handle = os.open(keep.folder, os.O_RDONLY)
-        locks.callback(os.close, handle)
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        locks.enter_context(locked(keep.folder, refuse))
         # The mark makes training refuse this folder, because the labels in it have not been corrected.
         mark(keep.folder, disk)
-    except BlockingIOError as error:
-        raise UsageError(
-            f"another process keeps images in {keep.folder}: expected a separate folder for each"
-        ) from error
     except OSError as error:
         if error.errno not in {errno.ENOSPC, errno.EDQUOT}:  # on a full disk, detection starts all the same
             raise UsageError(
@@ -413,11 +410,11 @@ def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, 
 @contextmanager
 def alone(file: Path, what: str, remedy: str = "") -> Iterator[None]:
     """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
-    # A file in a read-only folder can be locked, too.
-    is_read_only = file.exists() and not os.access(file, os.W_OK)
-    with file.open() if is_read_only else file.open("w") as handle:
-        try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            raise DeviceBusy(f"{what} on this device already{remedy}") from error
+
+    def refuse() -> None:
+        raise DeviceBusy(f"{what} on this device already{remedy}")
+
+    if not file.exists():  # an existing one may be read-only
+        file.touch()
+    with locked(file, refuse):
         yield

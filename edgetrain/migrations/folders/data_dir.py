@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import __version__
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import FREE_SPACE, REMEDIES, create_folder, replace_file, sync_names
 from edgetrain.errors import UsageError
 from edgetrain.migrations.steps import parse_release
@@ -42,7 +42,7 @@ def back_up_before_start(data_dir: Path, note: Callable[[str], None]) -> Iterato
         LocalCloudError: the store is unreadable, or an additional account runs.
     """
     data_dir.mkdir(parents=True, exist_ok=True)
-    with lock_folder(data_dir):
+    with locked(data_dir):
         if status(data_dir) is not None:
             yield  # the start is refused, and changes nothing
             return

@@ -6,7 +6,7 @@ from typing import Final
 
 from pydantic import TypeAdapter, ValidationError
 
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import replace_file
 from edgetrain.errors import DataInvalid
 from edgetrain.migrations.steps import Progress, Step, find_due, migrate
@@ -22,7 +22,7 @@ def migrate_folder(folder: Path, steps: Sequence[Step[Path]]) -> None:
     """
     if not find_due(steps, read_progress(folder), str(folder)):
         return
-    with lock_folder(folder):
+    with locked(folder):
         # Another process may have run the steps while this one waited.
         for progress in migrate(folder, steps, read_progress(folder), str(folder)):
             replace_file(folder / FORMAT_FILE, TypeAdapter(Progress).dump_json(progress))

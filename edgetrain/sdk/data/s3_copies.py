@@ -24,7 +24,7 @@ from edgetrain.errors import DataFileInvalid, TransientError, UsageError
 if TYPE_CHECKING:
     from subprocess import Popen
 
-    from edgetrain.common.locked_folder import LockedFolder
+    from edgetrain.common.temporary_folder import TemporaryFolder
     from edgetrain.storage.base import ObjectStore
 
 #: A shell deletes the folder when its input ends. That is when this process ends, even by `kill -9`.
@@ -57,26 +57,26 @@ class S3Copies:
     def __init__(self, reporter: Reporter = SILENT) -> None:
         self._reporter = reporter
         self._copies: list[_Copy] = []
-        self._locked: LockedFolder | None = None
+        self._temporary: TemporaryFolder | None = None
         self._has_stopped = threading.Event()
 
     @property
     def folder(self) -> Path:
         """The folder with all copies, which only this user can enter. It is created on first use."""
-        if self._locked is None:
+        if self._temporary is None:
             from subprocess import DEVNULL, PIPE, Popen
 
-            from edgetrain.common.locked_folder import LockedFolder
+            from edgetrain.common.temporary_folder import TemporaryFolder
 
-            self._locked = LockedFolder(find_copies_parent(), COPIES_PREFIX)
-            words = ["/bin/sh", "-c", CLEANER, str(self._locked.path)]
+            self._temporary = TemporaryFolder(find_copies_parent(), COPIES_PREFIX)
+            words = ["/bin/sh", "-c", CLEANER, str(self._temporary.path)]
             cleaner = Popen(words, stdin=PIPE, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True)
-            self._delete = weakref.finalize(self, _delete, self._locked, cleaner)
-        return self._locked.path
+            self._delete = weakref.finalize(self, _delete, self._temporary, cleaner)
+        return self._temporary.path
 
     def close(self) -> None:
         """Delete the copies."""
-        if self._locked is not None:
+        if self._temporary is not None:
             self._delete()
 
     def open_bucket(self, name: str) -> "ObjectStore":
@@ -216,7 +216,7 @@ class S3Copies:
             raise TransientError("the device has stopped")
 
 
-def _delete(folder: "LockedFolder", cleaner: "Popen[bytes]") -> None:
+def _delete(folder: "TemporaryFolder", cleaner: "Popen[bytes]") -> None:
     folder.delete()
     with cleaner:  # this closes its pipe, and waits for it
         cleaner.kill()

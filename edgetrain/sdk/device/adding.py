@@ -9,9 +9,7 @@ convert the caller's rows and labels into files, which are passed around as a ma
 content. A *format* is a way to store labelled examples, such as `csv`, `images` or `coco`.
 """
 
-import fcntl
 import filecmp
-import os
 import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -23,6 +21,7 @@ from edgetrain.clients.device.data import DataFolder, as_in_a_policy, open_undiv
 from edgetrain.clients.device.disk import UNFINISHED, Disk, write_file
 from edgetrain.clients.device.keeping import DRAFT
 from edgetrain.clients.shared.data import read_opened_examples
+from edgetrain.common.locks import locked
 from edgetrain.common.text.folders import files_below, folders_in
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import SiteData, TaskSpec
@@ -62,7 +61,7 @@ class ExampleFolder:
         if not data.is_dir():
             raise UsageError(f"the device trains on {data}, which is not a folder: train on a folder")
         try:
-            with _lock_folder(data):
+            with locked(data):  # only one thread or process adds examples at a time
                 return _store(data, self._prepare_files(data, settings, predictor, rows, labels))
         except OSError as error:
             raise UsageError(
@@ -102,17 +101,6 @@ class ExampleFolder:
             _check_together(data, files, settings, spec)
             self._checked = data, settings, spec
         return files
-
-
-@contextmanager
-def _lock_folder(folder: Path) -> Iterator[None]:
-    """Hold an exclusive lock on the folder itself, so that only one thread or process adds examples at a time."""
-    handle = os.open(folder, os.O_RDONLY)
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(handle)
 
 
 def _require_format(data: Path, present: str | None, new: ExampleFiles) -> None:

@@ -12,8 +12,6 @@ model that can stage itself, and its `clients` are the personal models that are 
 own training code, which may have an `export` function.
 """
 
-import fcntl
-import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
@@ -24,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import describe_write_error, explain_write_errors, save_file
 from edgetrain.common.whole_folders import list_files, make_folder, recover_folder
 from edgetrain.contracts import Manifest, TaskSpec
@@ -90,18 +89,20 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
         UsageError: it cannot be written, is in use, or has files in the way. If the simulation `keeps_records`, every
             file is in the way, except those of an unfinished simulation.
     """
-    with explain_write_errors(folder):
-        if folder.is_file():
-            raise _refuse_used(folder)
-        is_new = not folder.exists()
-        make_folder(folder)
-        handle = os.open(folder, os.O_RDONLY)
-    try:
-        # This takes the lock, which lasts until the handle is closed. A folder that another simulation has locked must
-        # not be removed below, even if this call has created it.
-        if _is_locked(handle):
-            is_new = False
-            raise UsageError(f"another simulation is using {folder}: choose a new or empty folder")
+
+    def refuse() -> None:
+        raise UsageError(f"another simulation is using {folder}: choose a new or empty folder")
+
+    with ExitStack() as claim:
+        with explain_write_errors(folder):
+            if folder.is_file():
+                raise _refuse_used(folder)
+            is_new = not folder.exists()
+            make_folder(folder)
+            claim.enter_context(locked(folder, refuse))
+        # A folder that another simulation has locked must stay, even if this call has created it.
+        if is_new:
+            claim.callback(_remove_if_empty, folder)
         # An earlier save may have been interrupted in the middle of exchanging the files.
         recover_folder(folder)
         if keeps_records or _read_marker(folder):
@@ -112,11 +113,11 @@ def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[Claim
         else:
             check_replaceable(folder, (REPORT_FILE, HISTORY_FILE))
             yield ClaimedFolder(folder, is_new)
-    finally:
-        os.close(handle)
-        if is_new:
-            with suppress(OSError):  # it has results
-                folder.resolve().rmdir()
+
+
+def _remove_if_empty(folder: Path) -> None:
+    with suppress(OSError):  # it has results
+        folder.resolve().rmdir()
 
 
 @contextmanager
@@ -169,18 +170,6 @@ def _read_marker(folder: Path) -> str:
 
 def _refuse_used(folder: Path) -> UsageError:
     return UsageError(f"{folder} is not empty: choose a new or empty folder")
-
-
-def _is_locked(handle: int) -> bool:
-    """Try to lock an open folder, and return True if another simulation holds the lock.
-
-    Some network file systems cannot lock folders. The result is then False, and the simulation runs without a lock.
-    """
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
 
 
 def open_simulation(

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.clients.site.policy_file import policy_of, read_policy
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.text.decoding import decode_unicode
 from edgetrain.common.whole_files import save_file
 from edgetrain.contracts import SitePolicy
@@ -36,7 +36,7 @@ def set_peer(file: Path, name: str, key: str | None) -> None:
     """
     if not is_id(name):
         raise SiteInvalid(f"the peer is {name!r}: expected a site's name, 1 to 64 of A-Z a-z 0-9 - _")
-    with lock_folder(file.resolve().parent):
+    with locked(file.resolve().parent):
         peers = dict(read_policy(file).peers)
         if key is None and name not in peers:
             raise SiteInvalid(f"{name} is not a peer: the policy has {', '.join(peers) or 'none'}")
@@ -70,7 +70,7 @@ def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
         change(document)
         return tomlkit.dumps(document)
 
-    with lock_folder(file.resolve().parent):
+    with locked(file.resolve().parent):
         _rewrite_policy(file, change, edit, f"with {', '.join(added)} in tasks.{task}.shares")
 
 
@@ -81,7 +81,7 @@ def add_tasks(file: Path, text: str) -> None:
         SiteInvalid: the policy would be invalid, or the text would change another setting. Nothing was changed.
     """
     added = tomllib.loads(text)["tasks"]
-    with lock_folder(file.resolve().parent):
+    with locked(file.resolve().parent):
         _rewrite_policy(
             file,
             lambda settings: settings["tasks"].update(added),

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any, Final, Unpack
 
 from edgetrain import limits
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter, choose_reporter
@@ -331,7 +331,7 @@ def _check_edited(source: TaskFile, file: Path, task: Task, growth: Growth) -> N
     Raise `TaskInvalid` unless its task has the new classes after the old ones, and an output for each class.
     """
     try:
-        with explain_write_errors(file), lock_folder(file.parent):
+        with explain_write_errors(file), locked(file.parent):
             # Under the lock, no other update has a trial file. So any that exists is from a process that was killed.
             for left in file.parent.glob(f"{TRIAL_PREFIX}*.py"):
                 left.unlink()

@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import create_folder
 from edgetrain.deployment import process
 from tests.parts.running import SHARED_FOLDER_VARIABLE
@@ -20,7 +20,7 @@ def copy_deployment(data_dir: Path, **context: str) -> None:
     if not (shared := os.environ.get(SHARED_FOLDER_VARIABLE)):
         return
     original = Path(shared, "-".join(["deployed-cloud", *context, *context.values()]))
-    with lock_folder(Path(shared)):
+    with locked(Path(shared)):
         if not original.exists():
             with create_folder(original) as unfinished:
                 _deploy_and_stop(unfinished, context)

@@ -8,7 +8,7 @@ from edgetrain.models.runtime import interpreters
 
 def has_cores(monkeypatch: pytest.MonkeyPatch, count: int) -> None:
     """Let this process see so many cores, without a quota."""
-    monkeypatch.setattr("os.sched_getaffinity", lambda _: set(range(count)), raising=False)
+    monkeypatch.setattr("os.process_cpu_count", lambda: count)
     monkeypatch.setattr(cores, "quota_cores", lambda: None)
     monkeypatch.delenv(cores.FUNCTION_MEMORY, raising=False)
 

@@ -7,7 +7,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from edgetrain.common.locks import lock_folder
+from edgetrain.common.locks import locked
 from edgetrain.common.whole_files import create_folder
 from edgetrain.deployment.uv import uv_command
 from tests.helpers.project import ROOT
@@ -44,7 +44,7 @@ def python_with_torch(folder: Path, *packages: str) -> Path:
     # The shared folder's own lock is that of the deployment.
     (place := Path(shared, "torch")).mkdir(exist_ok=True)
     base = place / "environment"
-    with lock_folder(place):
+    with locked(place):
         if not base.exists():
             with create_folder(base) as unfinished:
                 python_with(unfinished, TORCH)

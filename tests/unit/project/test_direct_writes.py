@@ -66,7 +66,6 @@ ALLOWED = {
         "cli/browser.py": 1,
         "clients/site/mirror.py": 3,
         "common/archives.py": 2,
-        "common/temporary_folder.py": 1,
         "server/operations/answer_file.py": 1,
         "models/runtime/trainers/own_folder.py": 1,
         "sdk/device/adding.py": 2,

@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Iterable
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from edgetrain.common.locked_folder import RANDOM_PART, LockedFolder
+from edgetrain.common.temporary_folder import RANDOM_PART, TemporaryFolder
 
 PREFIX: Final = "edgetrain-trainer-"
 #: Matches such a folder's path in a message.
@@ -24,7 +24,7 @@ IN_TEXT: Final = re.compile(rf"[^\s'\"]*/{PREFIX}{RANDOM_PART}/?")
 COPIED_AT: Final = 10**18
 
 
-class OwnFolder(LockedFolder):
+class OwnFolder(TemporaryFolder):
     """A new folder in `parent`, by default in the temporary directory. It is removed with this object."""
 
     def __init__(self, parent: Path | None) -> None:
