@@ -3,7 +3,7 @@
 `stage_file` does the work: the content is written into a scratch folder next to the target, synced to the disk, and
 renamed over the target. A reader then sees the old file or the new one, also after a crash. `save_file` is the form for
 a user's path, with errors that name a remedy. `whole_folders.py` does the same for several files in a folder. Commands
-and the Python API write their results and caches with these functions.
+and the Python API write their results and caches with these functions, and devices their state.
 
 A *scratch folder* is a hidden, temporary folder (`scratch_folders.py`), and the *staged* file is the new content before
 it is in place. Two kinds of target cannot be replaced by a rename. A *stream*, such as a pipe or `/dev/stdout`, gets a
@@ -224,6 +224,14 @@ def sync_names(folder: Path) -> None:
     """Wait until a folder's entries are on the disk, so that a rename in it survives a power failure."""
     with suppress(PermissionError):  # a folder may be writable, but not readable
         sync_to_disk(folder)
+
+
+def remove_path(path: Path) -> None:
+    """Remove a file, or a folder with its content; a missing path is not an error."""
+    if path.is_dir():
+        shutil.rmtree(path, ignore_errors=True)
+    else:
+        path.unlink(missing_ok=True)
 
 
 def make_os_error(number: int, path: Path) -> OSError:

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 
 from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.device import Device
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.doubts import Doubts
 from edgetrain.clients.device.health import HealthMonitor
 from edgetrain.clients.device.models import Running
@@ -26,8 +25,8 @@ def ask_device(predictor, source, *, is_last=True):
             running=running, predict=lambda inputs, _: running.answer(inputs), fall_back_if=lambda *_: None
         ),
         queue=None,
-        health=HealthMonitor(Path(os.devnull), Disk()),
-        watcher=Watcher(Path(os.devnull), Disk(), len),
+        health=HealthMonitor(Path(os.devnull)),
+        watcher=Watcher(Path(os.devnull), len),
         choice=Choice.parse("none"),
         say=messages.append,
         clock=lambda: 0.0,

@@ -51,12 +51,11 @@ def enrol(
     folder: Folder = None,
 ) -> None:
     """Enrol this machine: create its key and register it with a deployment."""
-    from edgetrain.clients.device.disk import Disk
     from edgetrain.clients.device.enrolling import join
     from edgetrain.clients.device.http import UrllibHttp
 
     # `join` creates the device's key, and registers it by the code.
-    identity = join(choose_folder(folder), api, code, UrllibHttp(), Disk())
+    identity = join(choose_folder(folder), api, code, UrllibHttp())
     console.result(f"This machine is enrolled as device {identity.name} ({identity.device}).")
     place = "" if folder is None else f" --folder {shlex.quote(str(folder))}"
     console.note(

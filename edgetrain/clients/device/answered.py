@@ -10,8 +10,8 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.common.text.addresses import with_addresses
+from edgetrain.common.whole_files import replace_file
 
 #: The file is rewritten once its outdated lines outnumber its current ones by this many.
 SPARE_LINES: Final = 1_000
@@ -35,13 +35,12 @@ class Answered:
     Lines are appended without waiting for the disk, so after a power failure the last files may be answered again.
     """
 
-    def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
+    def __init__(self, own: Path, watched: Path, say: Callable[[str], None]) -> None:
         """Keep the progress of the `watched` folder in the task's folder `own`. Nothing is read before `load`."""
         # Each watched folder has its own file, which is named by a hash of the folder's path, or of its address in S3.
         place = with_addresses(str(watched.resolve()))
         self._file = own / f"answered-{hashlib.sha256(os.fsencode(place)).hexdigest()[:16]}.jsonl"
         self._watched = watched
-        self._disk = disk
         self._say = say
         self._files: dict[str, Progress] = {}
         self._lines = 0
@@ -71,10 +70,10 @@ class Answered:
         """Append the line of the file `name`. With None, replace the stored file by the current lines of all files."""
         try:
             if name is None:
-                replace_file(self._disk, self._file, b"".join(map(self._line, self._files)))
+                replace_file(self._file, b"".join(map(self._line, self._files)))
             else:
                 with self._file.open("ab") as file:
-                    self._disk.write(file, self._line(name))
+                    file.write(self._line(name))
         except OSError as error:
             if not self._has_failed:
                 self._say(

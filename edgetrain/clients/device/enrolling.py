@@ -12,7 +12,6 @@ with the API's URL.
 from pathlib import Path
 
 from edgetrain.clients.device.api import enrol
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.http import Http
 from edgetrain.clients.device.identity import IDENTITY_FILE, Identity, check_api_url, device_key, write_identity
 from edgetrain.common.p256 import PrivateKey, read_public
@@ -20,10 +19,10 @@ from edgetrain.errors import ApiRefused, UsageError
 from edgetrain.federated.fleet.codes import is_publisher, secret_of
 
 
-def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
+def join(folder: Path, api: str, code: str, http: Http) -> Identity:
     """Create the device's private key in `folder`, send its public half to the URL `api`, and store the identity.
 
-    After an interruption, repeat the same call: it uses the key that is already there. `disk` writes the files.
+    After an interruption, repeat the same call: it uses the key that is already there.
 
     Raises:
         UsageError: the URL or the code is malformed, or the folder already belongs to a device.
@@ -37,8 +36,8 @@ def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
             f"{folder} already belongs to an enrolled device: choose another --folder, "
             "or delete this one to start again"
         )
-    identity = enrol_key(http, address, code, device_key(folder, disk))
-    write_identity(folder, identity, disk)
+    identity = enrol_key(http, address, code, device_key(folder))
+    write_identity(folder, identity)
     return identity
 
 

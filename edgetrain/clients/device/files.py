@@ -4,25 +4,28 @@ A ticket gives a device its work in a round. It names the program, the weights a
 URL, a size and a SHA-256. `training.py` reads them through `KeptFiles`. That cache is by SHA-256, so a program that
 stays the same over many rounds is downloaded once. `releases.py` and `personalising.py` call `download_file` directly.
 
-`Disk` has the single steps of writing, renaming and removing a file. A download is written under its name plus the
-suffix `UNFINISHED`, and is renamed when its hash has been checked.
+A download is written under its name plus the suffix `UNFINISHED`, and is renamed when its hash has been checked.
 """
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
+from typing import Final
 
-from edgetrain.clients.device.disk import UNFINISHED, Disk
 from edgetrain.clients.device.http import TASK_FILE, may_be_message, require_whole, verify_pieces
 from edgetrain.common.pieces import pieces_of, sha256_of_file
+from edgetrain.common.whole_files import remove_path, sync_names, sync_to_disk
 from edgetrain.contracts import TaskFile
 from edgetrain.errors import ApiUnavailable
 
 #: Gets a file's URL, its whole size, and the byte at which to start. It yields the rest of the file in pieces.
 Download = Callable[[str, int, int], Iterable[bytes]]
 
+#: Suffix of a file that is not complete yet.
+UNFINISHED: Final = ".part"
 
-def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
+
+def download_file(path: Path, file: TaskFile, download: Download, name: str) -> None:
     """Download a file to `path`, unless it is there already.
 
     An interrupted download is continued by the next call, also after a restart. Content with the wrong hash is removed.
@@ -39,7 +42,7 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
             # The file is opened for appending, so its position is the number of bytes from earlier attempts.
             start = target.tell()
             for piece in download(file.url, file.size, start):
-                disk.write(target, piece)
+                target.write(piece)
                 # An answer that is too long must not fill the disk. The check of the hash below refuses it.
                 if target.tell() > file.size:
                     break
@@ -48,28 +51,27 @@ def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, na
             # after it.
             if may_be_message(start, end, file.size):
                 target.truncate(start)
-            disk.sync(target)
+        sync_to_disk(unfinished)
     except OSError:
-        disk.remove(unfinished)
+        remove_path(unfinished)
         raise
     # If nothing usable has arrived, no empty file is left behind. `require_whole` raises for any download that has
     # ended early. The bytes that it has brought stay for the next attempt.
     if file.size and not unfinished.stat().st_size:
-        disk.remove(unfinished)
+        remove_path(unfinished)
     require_whole(end, name, file.size, file.sha256)
     if sha256_of_file(unfinished) != file.sha256:
-        disk.remove(unfinished)
+        remove_path(unfinished)
         raise ApiUnavailable(f"{name} does not match its SHA-256 {file.sha256}")
-    disk.replace(unfinished, path)
-    disk.sync_folder(path.parent)
+    unfinished.replace(path)
+    sync_names(path.parent)
 
 
 class KeptFiles:
     """The cached files in one folder, each named by its SHA-256."""
 
-    def __init__(self, folder: Path, disk: Disk, download: Download) -> None:
+    def __init__(self, folder: Path, download: Download) -> None:
         self._folder = folder
-        self._disk = disk
         self._download = download
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -99,7 +101,7 @@ class KeptFiles:
     def _fetch_file(self, file: TaskFile) -> Path:
         """Download the file unless an intact copy is cached, and return its path."""
         path = self._folder / file.sha256
-        download_file(self._disk, path, file, self._download, TASK_FILE)
+        download_file(path, file, self._download, TASK_FILE)
         return path
 
     def find(self, sha256: str) -> bytes | None:
@@ -115,4 +117,4 @@ class KeptFiles:
         kept = {file.sha256 for file in keep}
         for path in self._folder.iterdir():
             if path.name.removesuffix(UNFINISHED) not in kept:
-                self._disk.remove(path)
+                remove_path(path)

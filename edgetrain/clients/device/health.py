@@ -17,8 +17,8 @@ from typing import Final
 from pydantic import ValidationError
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.refusals import Refusal
+from edgetrain.common.whole_files import remove_path, replace_file
 from edgetrain.contracts.devices import DeviceProblem, RefusalCause, RefusedInput
 from edgetrain.federated.fleet.health import is_serious
 
@@ -41,10 +41,9 @@ class HealthMonitor:
     so that they are still reported after a restart.
     """
 
-    def __init__(self, folder: Path, disk: Disk) -> None:
+    def __init__(self, folder: Path) -> None:
         self._file = folder / "refused.json"
         self._probe = folder / "probe"
-        self._disk = disk
         self._lock = threading.Lock()
         # The counts since the last `sum_up`: the version that they are about, the inputs that it has answered, and its
         # refusals by cause and missing columns.
@@ -99,8 +98,7 @@ class HealthMonitor:
         """
         try:
             try:
-                with self._probe.open("wb") as file:
-                    self._disk.write(file, bytes(PROBE_BYTES))
+                self._probe.write_bytes(bytes(PROBE_BYTES))
             finally:
                 self._probe.unlink(missing_ok=True)
         except OSError as error:
@@ -112,7 +110,7 @@ class HealthMonitor:
         if refused != self._stored:
             with suppress(OSError):  # `probe_disk` reports it, and the next call tries again
                 if refused is None:
-                    self._disk.remove(self._file)
+                    remove_path(self._file)
                 else:
-                    replace_file(self._disk, self._file, refused.model_dump_json().encode())
+                    replace_file(self._file, refused.model_dump_json().encode())
                 self._stored = refused

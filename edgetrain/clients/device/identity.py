@@ -5,20 +5,18 @@ an `Enrolment`, has the device's id and name, the audience of the tokens that it
 key. The publisher is the deployment's key that signs models and roll-outs.
 
 `enrolling.py` writes `key.pem` and `device.json` into the device's folder, and `starting.py` reads them. Sites enrol in
-the same way, so they also use `Identity` and the checks of URLs. An argument `disk` performs the writes, so that tests
-can make them fail.
+the same way, so they also use `Identity` and the checks of URLs.
 """
 
-import os
 from pathlib import Path
 from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
 from pydantic import ValidationError
 
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.home import IDENTITY_FILE as IDENTITY_FILE
 from edgetrain.common.p256 import PrivateKey, PublicKey, new_key, private_pem, read_private, read_public
+from edgetrain.common.whole_files import OWNER_ONLY, replace_file
 from edgetrain.contracts import Enrolment
 from edgetrain.contracts.base import optional
 from edgetrain.errors import DeviceNotEnrolled, KeyInvalid, UsageError
@@ -71,7 +69,7 @@ def check_api_url(url: str) -> str:
     return url.rstrip("/")
 
 
-def device_key(folder: Path, disk: Disk) -> PrivateKey:
+def device_key(folder: Path) -> PrivateKey:
     """Return the private key in the device's folder. A missing one is created, in a file that only its owner can read.
 
     Raises:
@@ -86,18 +84,13 @@ def device_key(folder: Path, disk: Disk) -> PrivateKey:
             raise UsageError(
                 f"{folder} is not writable ({error.strerror}): choose another folder with --folder"
             ) from error
-        # With this mask, the file is private from its creation, also under the temporary name that it has at first.
-        before = os.umask(0o077)
-        try:
-            replace_file(disk, file, private_pem(new_key()))
-        finally:
-            os.umask(before)
+        replace_file(file, private_pem(new_key()), OWNER_ONLY)
     return read_private(file.read_bytes())
 
 
-def write_identity(folder: Path, identity: Identity, disk: Disk) -> None:
+def write_identity(folder: Path, identity: Identity) -> None:
     """Store the device's identity."""
-    replace_file(disk, folder / IDENTITY_FILE, identity.model_dump_json(indent=2).encode())
+    replace_file(folder / IDENTITY_FILE, identity.model_dump_json(indent=2).encode())
 
 
 def read_identity(folder: Path) -> tuple[Identity, PrivateKey]:

@@ -2,14 +2,12 @@
 
 A device's folder has an `IDENTITY_FILE`, and a *task's folder* (`own`) for each task below `tasks/`. A *release* is the
 folder of one downloaded version, `versions/NAME` in the task's folder. The state file names the release that runs, and
-a *fallback* that replaces it if it fails. The classes used here take a `Disk` for their writes, which the calls of this
-module do not make.
+a *fallback* that replaces it if it fails.
 """
 
 from collections.abc import Callable
 from pathlib import Path
 
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.home import IDENTITY_FILE
 from edgetrain.clients.device.personal_store import PersonalStore
 from edgetrain.clients.device.releases import Releases
@@ -41,7 +39,7 @@ def find_task_folder(path: Path) -> Path:
 
 def read_running_release(own: Path) -> str | None:
     """Return the name of the release that runs in a task's folder."""
-    return StateFile(own, Disk()).state.running
+    return StateFile(own).state.running
 
 
 def find_installed(own: Path) -> tuple[Path, Manifest] | None:
@@ -49,9 +47,9 @@ def find_installed(own: Path) -> tuple[Path, Manifest] | None:
 
     If that version's files are damaged, return those of its fallback.
     """
-    state = StateFile(own, Disk()).state
+    state = StateFile(own).state
     for release in filter(None, (state.running, state.fallback)):
-        releases = Releases(own / "versions", Disk())
+        releases = Releases(own / "versions")
         if (manifest := releases.manifest(release)) is not None:
             return releases.path(release), manifest
     return None
@@ -64,7 +62,7 @@ def find_personal_predictor(installed: Path, say: Callable[[str], None]) -> Pred
     last started with personal models (`is_in_use`). `say` gets a note if the model is damaged; the result is then None.
     """
     # `installed` is `versions/NAME` in the task's folder.
-    store = PersonalStore(installed.parent.parent, Disk(), say)
+    store = PersonalStore(installed.parent.parent, say)
     return store.find_predictor(installed.name) if store.is_in_use else None
 
 

@@ -28,15 +28,17 @@ from typing import Final
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import UNFINISHED, Disk, write_file
+from edgetrain.clients.device.files import UNFINISHED
 from edgetrain.clients.device.inputs import Instances
 from edgetrain.clients.device.kept_apart import mark
 from edgetrain.clients.device.kept_windows import KeptWindows
 from edgetrain.clients.device.scenes import Scenes, compute_sights
+from edgetrain.common.scratch_folders import remove_abandoned
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.folders import HIDDEN, METADATA
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.printable import FORMULA
+from edgetrain.common.whole_files import remove_path, sync_names, sync_to_disk
 from edgetrain.datasets.splits import splits_among_classes
 from edgetrain.errors import PictureInvalid, UsageError
 from edgetrain.inputs.following import Follower
@@ -95,7 +97,6 @@ class Keeper:
         self,
         options: KeepOptions,
         own: Path,
-        disk: Disk,
         say: Callable[[str], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
@@ -106,20 +107,20 @@ class Keeper:
         """
         self._options = options
         self._folder = options.folder
-        self._scenes = Scenes(own / "scenes", disk)
-        self._disk = disk
-        self._windows = KeptWindows(own / "windows", disk)
+        self._scenes = Scenes(own / "scenes")
+        self._windows = KeptWindows(own / "windows")
         self._say = say
         self._clock = clock
         self._next_at = clock()
         self._obstacle = ""
+        remove_abandoned(self._folder)
         for draft in self._folder.glob(f"{DRAFT}*{UNFINISHED}"):
             path = draft.with_name(draft.name.removeprefix(DRAFT).removesuffix(UNFINISHED))
             # If the labels are in place, only the image's last rename was missing: see `_store`.
             if path.suffix == ".jpg" and path.with_suffix(".txt").exists() and not path.exists():
-                disk.replace(draft, path)
+                draft.replace(path)
             else:
-                disk.remove(draft)
+                remove_path(draft)
 
     def offer(
         self,
@@ -243,19 +244,20 @@ class Keeper:
         files = {**labels, image: body}
         self._require_room(sum(map(len, files.values())))
         # The mark keeps `device train` from using this folder. It is renewed here, because the folder may be new.
-        mark(self._folder, self._disk)
+        mark(self._folder)
         drafts = {self._folder / f"{DRAFT}{file.name}{UNFINISHED}": file for file in files}
         try:
             for draft, file in drafts.items():
-                write_file(self._disk, draft, [files[file]])
+                draft.write_bytes(files[file])
+                sync_to_disk(draft)
             for draft, file in drafts.items():
-                self._disk.replace(draft, file)
-                self._disk.sync_folder(file.parent)
+                draft.replace(file)
+                sync_names(file.parent)
         except OSError:
             # Once the image has its name, all files are in place, and a failure of the last sync is ignored.
             if not image.exists():
                 for path in (image.with_suffix(".txt"), *drafts):
-                    self._disk.remove(path)
+                    remove_path(path)
                 raise
 
     def _classes(self, labels: Sequence[str]) -> dict[str, bytes]:

@@ -11,8 +11,7 @@ reads when it starts (`starting.py`):
   path (`require_outside_training`).
 
 The note is in the task's *training folder*, which is `training/TASK` in the device's own folder. Personal models and
-`Device` in the Python API also read it, to find the owner's examples. An argument `disk` performs the writes, so that
-tests can make them fail.
+`Device` in the Python API also read it, to find the owner's examples.
 """
 
 import os
@@ -22,7 +21,7 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.whole_files import remove_path, replace_file
 from edgetrain.contracts import SiteData
 from edgetrain.errors import UsageError
 
@@ -37,13 +36,13 @@ SETTINGS_NOTE: Final = "data_settings.json"
 REASON: Final = "the model would learn from labels that nobody has corrected"
 
 
-def mark(kept: Path, disk: Disk) -> None:
+def mark(kept: Path) -> None:
     """Mark a folder as one that receives uncorrected images.
 
     Raises:
         OSError: it cannot be written.
     """
-    _note(kept / MARK, kept, disk)
+    _note(kept / MARK, kept)
 
 
 def require_outside_training(kept: Path, trainings: Path) -> None:
@@ -78,15 +77,15 @@ def require_corrected(data: Path) -> None:
             )
 
 
-def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteData | None = None) -> None:
+def claim_for_training(data: Path, training: Path, settings: SiteData | None = None) -> None:
     """Check `data` as `require_corrected` does, and note it and its `settings` in the task's folder `training`."""
     require_corrected(data)
     with suppress(OSError):  # on a full disk the mark still protects the next start
-        _note(training / DATA_NOTE, data, disk)
+        _note(training / DATA_NOTE, data)
         if settings is None or settings == SiteData():
-            disk.remove(training / SETTINGS_NOTE)
+            remove_path(training / SETTINGS_NOTE)
         else:
-            replace_file(disk, training / SETTINGS_NOTE, settings.model_dump_json().encode())
+            replace_file(training / SETTINGS_NOTE, settings.model_dump_json().encode())
 
 
 def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
@@ -105,10 +104,10 @@ def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
         raise UsageError(f"{file} is damaged: start the device's training again, which writes it") from error
 
 
-def _note(file: Path, folder: Path, disk: Disk) -> None:
+def _note(file: Path, folder: Path) -> None:
     """Store the absolute path of `folder` in `file`. Nothing is written if the file already has that path."""
     if _read_noted_path(file) != folder.resolve():
-        replace_file(disk, file, os.fsencode(folder.resolve()))
+        replace_file(file, os.fsencode(folder.resolve()))
 
 
 def _read_noted_path(file: Path) -> Path | None:

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.common.array_types import Array
 from edgetrain.common.recent import remember_recent
+from edgetrain.common.whole_files import replace_file
 from edgetrain.inputs.following import Follower
 
 #: The most recordings whose latest chosen window is remembered.
@@ -23,9 +23,8 @@ MAX_RECORDINGS: Final = 1_000
 class KeptWindows:
     """Remembers the latest kept windows in `file`, so that a recording that is read again adds nothing."""
 
-    def __init__(self, file: Path, disk: Disk) -> None:
+    def __init__(self, file: Path) -> None:
         self._file = file
-        self._disk = disk
         self._digests = file.read_bytes().split() if file.exists() else []
         self._latest: dict[str, int] = {}
 
@@ -47,7 +46,7 @@ class KeptWindows:
         """Remember a window that was kept."""
         self._digests = [*self._digests, _hash_window(x)][-limits.DEVICE_KEEP_SCENES :]
         with suppress(OSError):  # the device's health shows a full disk, and the next call writes all again
-            replace_file(self._disk, self._file, b"\n".join(self._digests))
+            replace_file(self._file, b"\n".join(self._digests))
 
 
 def _hash_window(x: Array) -> bytes:

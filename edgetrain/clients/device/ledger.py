@@ -27,13 +27,13 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.identity import IDENTITY_FILE, Identity, read_identity, write_identity
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.clients.shared.ledger import Ledger
 from edgetrain.clients.shared.trusted_noise import compute_update_cost, hash_keeper_run
 from edgetrain.common.locks import locked
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import (
     AuditRecord,
     Contract,
@@ -126,7 +126,7 @@ class DeviceLedger(Ledger):
                 "That is what its audit log has; give the epsilon that was printed last if it is larger"
             )
         if place is not None and identity is not None and identity.budget_name != place.name:
-            write_identity(self._folder, identity.model_copy(update={"budget_name": place.name}), Disk())
+            write_identity(self._folder, identity.model_copy(update={"budget_name": place.name}))
 
     def adopt_log(self) -> None:
         """Count the log's steps of DP-SGD as this device's at once, also if it gets no work.
@@ -289,7 +289,7 @@ def _select_part(spent: Spent, name: str) -> Spent:
 
 
 def _write_place(folder: Path, place: _Place) -> None:
-    replace_file(Disk(), folder / PLACE_FILE, place.model_dump_json().encode())
+    replace_file(folder / PLACE_FILE, place.model_dump_json().encode())
 
 
 def _read[Stored: Contract](file: Path, kind: type[Stored]) -> Stored | None:

@@ -30,7 +30,6 @@ from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.clients.device.api import Told
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.doubts import Doubts
 from edgetrain.clients.device.files import Download
 from edgetrain.clients.device.offers import Offer, verify_offer, verify_offered_order
@@ -92,7 +91,7 @@ class Running:
 class Models:
     """The versions of one task. One thread may update them while another asks for predictions."""
 
-    def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load, disk: Disk) -> None:
+    def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load) -> None:
         """Start the version that ran last, or the previous one if that is damaged or fails.
 
         Only this task may use `folder`.
@@ -101,8 +100,8 @@ class Models:
         self._publisher = publisher
         self._load = load
         self._lock = threading.RLock()
-        self.releases = Releases(folder / "versions", disk)
-        self._file = StateFile(folder, disk)
+        self.releases = Releases(folder / "versions")
+        self._file = StateFile(folder)
         # For the running version: its failures in a row, and the instances that it has answered since it was loaded.
         self._errors = self._successes = 0
         #: The version that answers. Only `_run` and `_fall_back` replace it.

@@ -18,9 +18,9 @@ from typing import Final
 import numpy as np
 from pydantic import ValidationError
 
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.own_model import OwnPredictor
 from edgetrain.clients.device.threads import describe_error
+from edgetrain.common.whole_files import remove_path, replace_file
 from edgetrain.contracts import Contract
 from edgetrain.contracts.base import Sha256
 from edgetrain.contracts.personal_choice import Choice
@@ -57,10 +57,9 @@ class PersonalStore:
     One thread may save while others, also of other processes, answer.
     """
 
-    def __init__(self, own: Path, disk: Disk, say: Callable[[str], None]) -> None:
+    def __init__(self, own: Path, say: Callable[[str], None]) -> None:
         self.folder = own / FOLDER
         self._versions = own / "versions"
-        self._disk = disk
         self._say = say
         # The last release, its record, and its personal model; None in the last place if that failed to load.
         self._loaded: tuple[str, PersonalRecord, Predictor | None] | None = None
@@ -174,12 +173,12 @@ class PersonalStore:
         if record.weights is not None:
             # The result is discarded: this raises before the record is replaced if the model cannot be loaded.
             self._load(release, record.weights, program)
-        replace_file(self._disk, self.folder / release / RECORD_FILE, record.model_dump_json().encode())
+        replace_file(self.folder / release / RECORD_FILE, record.model_dump_json().encode())
         self._loaded = None  # it may be the failure to load these very files
 
     def _write_file(self, release: str, body: bytes) -> str:
         sha256 = hashlib.sha256(body).hexdigest()
-        replace_file(self._disk, self.folder / release / sha256, body)
+        replace_file(self.folder / release / sha256, body)
         return sha256
 
     def sweep_files(self, release: str, keep: Collection[str]) -> None:
@@ -191,10 +190,10 @@ class PersonalStore:
         kept = {RECORD_FILE, *keep, *(() if record is None else (record.examples, record.weights))}
         for path in (self.folder / release).glob("*"):
             if path.name not in kept:
-                self._disk.remove(path)
+                remove_path(path)
 
     def sweep(self) -> None:
         """Remove the personal models of releases that the device no longer has."""
         for path in self.folder.glob("*"):
             if path.is_dir() and not (self._versions / path.name).exists():
-                self._disk.remove(path)
+                remove_path(path)

@@ -34,7 +34,6 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.background import Sleep
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.files import download_file
 from edgetrain.clients.device.machine import Machine
 from edgetrain.clients.device.models import Models, Running
@@ -48,6 +47,7 @@ from edgetrain.common.locks import is_locked
 from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.printable import shortened
+from edgetrain.common.whole_files import remove_path
 from edgetrain.contracts import FileEntry, Manifest, SiteData, TaskFile, TaskSpec
 from edgetrain.contracts.personal_choice import KEPT_REASONS
 from edgetrain.errors import ApiUnavailable, DataFileInvalid, UsageError
@@ -104,7 +104,6 @@ class Personaliser:
         api: DeviceApi,
         options: PersonalOptions,
         machine: Machine,
-        disk: Disk,
         say: Callable[[str], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
@@ -118,7 +117,6 @@ class Personaliser:
             api: Downloads a version's weights and training program.
             options: The examples, and the owner's limits.
             machine: Reports the battery's state and the load.
-            disk: Performs the writes.
             say: Prints a message for the owner.
             clock: Returns a time in seconds.
         """
@@ -128,7 +126,6 @@ class Personaliser:
         self._api = api
         self._options = options
         self._machine = machine
-        self._disk = disk
         self._say = say
         self._clock = clock
         #: The last message of `_say_once`.
@@ -306,7 +303,7 @@ class Personaliser:
             folder.mkdir(parents=True, exist_ok=True)
             for entry in missing:
                 file = TaskFile(url=offered.files[entry.name], sha256=entry.sha256, size=entry.size)
-                download_file(self._disk, folder / entry.sha256, file, self._api.transfers.download, entry.name)
+                download_file(folder / entry.sha256, file, self._api.transfers.download, entry.name)
         return files
 
     def _require_room(self, size: int, release: str) -> None:
@@ -339,10 +336,10 @@ class Personaliser:
             )
         try:
             with file.open("ab") as attempts:
-                self._disk.write(attempts, b".")
+                attempts.write(b".")
             yield
         finally:
-            self._disk.remove(file)
+            remove_path(file)
 
     def _explain_pause(self) -> str | None:
         """Return why the work has to wait now, if it has to."""

@@ -17,7 +17,7 @@ from typing import Final
 from pydantic import Field, ValidationError
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import UNFINISHED, Disk, replace_file
+from edgetrain.common.whole_files import remove_path, replace_file
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.models.detection.detections import Detection
 
@@ -52,7 +52,6 @@ class Queue:
     def __init__(
         self,
         folder: Path,
-        disk: Disk,
         *,
         images: int = limits.DEVICE_QUEUE_IMAGES,
         size: int = limits.DEVICE_QUEUE_BYTES,
@@ -60,17 +59,16 @@ class Queue:
     ) -> None:
         """Keep at most `images` images with at most `size` bytes in total.
 
-        `disk` performs the writes and removals. `clock` returns the time in nanoseconds, for the files' names.
+        `clock` returns the time in nanoseconds, for the files' names.
         """
         self._folder = folder
-        self._disk = disk
         self._most = images
         self._size = size
         self._clock = clock
         folder.mkdir(parents=True, exist_ok=True)
-        # Remove the partial files of writes that a crash or a power loss has interrupted.
-        for left in folder.glob(f"*{UNFINISHED}"):
-            disk.remove(left)
+        # Remove what is left of writes that a crash or a power loss has interrupted.
+        for left in {*folder.iterdir()} - {*self._list_files()}:
+            remove_path(left)
         #: The number of images that this object has dropped: for lack of room, or because they were damaged.
         self.dropped = 0
 
@@ -85,14 +83,14 @@ class Queue:
         self._make_room(len(body))
         while True:
             try:
-                replace_file(self._disk, self._folder / name, body)
+                replace_file(self._folder / name, body)
             except OSError:
                 # Each failed write drops one image: the oldest, before another try, or the new one if no other is left.
                 waiting = self._list_files()
                 self.dropped += 1
                 if not waiting:
                     return
-                self._disk.remove(waiting[0])
+                remove_path(waiting[0])
             else:
                 return
 
@@ -106,13 +104,13 @@ class Queue:
                 continue
             except OSError, ValueError, ValidationError:
                 self.dropped += 1
-                self._disk.remove(path)
+                remove_path(path)
                 continue
             yield path, sighting, image
 
     def remove(self, path: Path) -> None:
         """Remove an image that was sent or refused."""
-        self._disk.remove(path)
+        remove_path(path)
 
     def _make_room(self, size: int) -> None:
         """Drop the oldest images until one more of `size` bytes fits within both limits, or none is left."""
@@ -121,7 +119,7 @@ class Queue:
             with suppress(FileNotFoundError):  # it was sent meanwhile
                 sizes[path] = path.stat().st_size
         while sizes and (len(sizes) >= self._most or sum(sizes.values()) + size > self._size):
-            self._disk.remove(oldest := next(iter(sizes)))
+            remove_path(oldest := next(iter(sizes)))
             del sizes[oldest]
             self.dropped += 1
 

@@ -8,8 +8,7 @@ name, which consists of the version's number and a hash of its manifest. The *ma
 their SHA-256, and an `Offer` is a version whose signed manifest has been verified (`offers.py`).
 
 Besides the model, a release has two files. The *self-test* is an input with its
-expected output, and the *reference* has the histograms with which the device compares its input to detect drift. `Disk`
-has the operations on the file system, so that tests can make them fail.
+expected output, and the *reference* has the histograms with which the device compares its input to detect drift.
 """
 
 from collections.abc import Iterable
@@ -19,10 +18,10 @@ from pathlib import Path
 from pydantic import ValidationError
 
 from edgetrain import keys
-from edgetrain.clients.device.disk import UNFINISHED, Disk, write_file
-from edgetrain.clients.device.files import Download, download_file
+from edgetrain.clients.device.files import UNFINISHED, Download, download_file
 from edgetrain.clients.device.offers import Offer, select_device_files
 from edgetrain.common.pieces import sha256_of_file
+from edgetrain.common.whole_files import remove_path, sync_names, sync_to_disk
 from edgetrain.contracts import Manifest, TaskFile
 from edgetrain.contracts.versions import ON_DEVICE
 from edgetrain.errors import ReleaseRefused
@@ -32,9 +31,8 @@ from edgetrain.migrations.folders.devices import list_skipped_files
 class Releases:
     """The versions in one folder."""
 
-    def __init__(self, folder: Path, disk: Disk) -> None:
+    def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._disk = disk
         folder.mkdir(parents=True, exist_ok=True)
 
     def path(self, release: str) -> Path:
@@ -75,29 +73,30 @@ class Releases:
         if self.manifest(offer.release) is not None:
             if (name := keys.REFERENCE_FILE) in files:
                 with suppress(OSError):  # a full disk must not prevent a rollback; the device reports it
-                    download_file(self._disk, target / name, files[name], download, name)
+                    download_file(target / name, files[name], download, name)
             return
         unfinished = target.with_name(target.name + UNFINISHED)
         # This removes a damaged release of this name, and the incomplete downloads of other versions. This version's
         # own incomplete download stays, and is continued.
         for path in {target, *self._folder.glob(f"*{UNFINISHED}")} - {unfinished}:
-            self._disk.remove(path)
+            remove_path(path)
         try:
             unfinished.mkdir(exist_ok=True)
             for name, file in files.items():
-                download_file(self._disk, unfinished / name, file, download, name)
-            write_file(self._disk, unfinished / keys.MANIFEST_FILE, [offer.manifest_body])
+                download_file(unfinished / name, file, download, name)
+            (unfinished / keys.MANIFEST_FILE).write_bytes(offer.manifest_body)
+            sync_to_disk(unfinished / keys.MANIFEST_FILE)
             # The folder's entries reach the disk before the rename, so a power failure cannot leave a partial release.
-            self._disk.sync_folder(unfinished)
-            self._disk.replace(unfinished, target)
+            sync_names(unfinished)
+            unfinished.replace(target)
         except OSError:
-            self._disk.remove(unfinished)
+            remove_path(unfinished)
             raise
-        self._disk.sync_folder(self._folder)
+        sync_names(self._folder)
 
     def sweep(self, keep: Iterable[str | None], *, keeps_download: bool = False) -> None:
         """Remove all releases except those named in `keep`, and also incomplete downloads unless `keeps_download`."""
         kept = set(keep)
         for path in self._folder.iterdir():
             if path.name not in kept and not (keeps_download and path.name.endswith(UNFINISHED)):
-                self._disk.remove(path)
+                remove_path(path)

@@ -19,7 +19,7 @@ import numpy.typing as npt
 from PIL import Image
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.whole_files import remove_path, replace_file
 from edgetrain.inputs.images.decoding import Rgb
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.suppression import overlaps
@@ -71,17 +71,15 @@ class Scenes:
     They outlast a restart, and the images' move to another folder.
     """
 
-    def __init__(self, folder: Path, disk: Disk, most: int = limits.DEVICE_KEEP_SCENES) -> None:
+    def __init__(self, folder: Path, most: int = limits.DEVICE_KEEP_SCENES) -> None:
         self._folder = folder
-        self._disk = disk
         self._most = most
         self._scenes = deque[tuple[Path, Sights]]()
         for path in sorted(folder.glob("*")):
-            body = path.read_bytes()
-            if path.name.isdigit() and not len(body) % SIGHT.itemsize:
-                self._scenes.append((path, np.frombuffer(body, SIGHT)))
+            if path.name.isdigit() and not path.stat().st_size % SIGHT.itemsize:
+                self._scenes.append((path, np.frombuffer(path.read_bytes(), SIGHT)))
             else:  # its writing was interrupted
-                disk.remove(path)
+                remove_path(path)
         self._known = self._join_sights()
 
     def has_all(self, sights: Sights) -> bool:
@@ -101,9 +99,9 @@ class Scenes:
         self._scenes.append((path, sights))
         with suppress(OSError):  # on a full disk they are remembered until the program ends
             while len(self._scenes) > self._most:
-                self._disk.remove(self._scenes.popleft()[0])
+                remove_path(self._scenes.popleft()[0])
             self._folder.mkdir(exist_ok=True)
-            replace_file(self._disk, path, sights.tobytes())
+            replace_file(path, sights.tobytes())
         self._known = self._join_sights()
 
     def _join_sights(self) -> Sights:

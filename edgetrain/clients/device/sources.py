@@ -17,7 +17,6 @@ from edgetrain import limits
 from edgetrain.clients.device import video
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import HttpCamera, PipedCamera
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.feeds import PIECE_BYTES, CameraUrl, next_piece
 from edgetrain.clients.device.folders import ENDINGS, IMAGE_ENDINGS, Files
 from edgetrain.clients.device.frames import Frames
@@ -178,7 +177,7 @@ def choose_source(
     if resume and not is_folder:
         raise UsageError("--resume is for a folder: expected one as --input or --camera")
     if path is not None and is_folder:
-        answered = Answered(own, path, Disk(), say) if resume else None
+        answered = Answered(own, path, say) if resume else None
         return Files(
             path,
             ENDINGS if camera is None else IMAGE_ENDINGS,

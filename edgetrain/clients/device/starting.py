@@ -18,7 +18,6 @@ from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.device import Device
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.greeting import skip_greeting
 from edgetrain.clients.device.health import HealthMonitor
 from edgetrain.clients.device.http import Http
@@ -93,7 +92,6 @@ def open_device(
     """
     choice = Choice.parse(send)
     identity, key = load_enrolment(folder, task, api)
-    disk = Disk()
     task_folder = folder / "tasks" / task
     task_folder.mkdir(parents=True, exist_ok=True)
     remedy = ": stop the other process. If it is a Python program, let it open the device with updates=False"
@@ -104,17 +102,17 @@ def open_device(
             keeper = _keeper(keep, task_folder, locks, say)
         if sharing is not None and has_spent(folder):
             say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
-        watcher = Watcher(task_folder, disk, say, sharing=sharing, day_seconds=day_seconds)
+        watcher = Watcher(task_folder, say, sharing=sharing, day_seconds=day_seconds)
         locks.callback(watcher.store)
         skip_greeting()  # keeps the message that LiteRT prints with its first model from the user
-        models = model or Models(task_folder, task, identity.publisher, load_tested, disk)
-        personal = PersonalStore(task_folder, disk, say)
+        models = model or Models(task_folder, task, identity.publisher, load_tested)
+        personal = PersonalStore(task_folder, say)
         if model is None:
             # This removes the personal models of versions that are gone, and records for other processes whether
             # personal models are in use.
             personal.sweep()
             personal.mark_use(is_in_use=is_personal)
-        queue = Queue(task_folder / "queue", disk)
+        queue = Queue(task_folder / "queue")
         if not choice.allows_sending and (waiting := len(queue)):
             say(
                 f"images that an earlier start has queued stay on this device, {waiting:,} in {task_folder / 'queue'}: "
@@ -126,7 +124,7 @@ def open_device(
                 api=DeviceApi(identity, key, http, transfers=Transfers(http, say)),
                 models=models,
                 queue=queue,
-                health=HealthMonitor(task_folder, disk),
+                health=HealthMonitor(task_folder),
                 watcher=watcher,
                 choice=choice,
                 say=say,
@@ -201,14 +199,12 @@ def create_personaliser(
         api=DeviceApi(*load_enrolment(folder, device.task, api), http, transfers=Transfers(http, say)),
         options=options,
         machine=Machine(),
-        disk=Disk(),
         say=say,
     )
 
 
 def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
     """Create the folder for doubtful images, and lock it until `locks` ends."""
-    disk = Disk()
 
     def refuse() -> None:
         raise UsageError(f"another process keeps images in {keep.folder}: expected a separate folder for each")
@@ -217,13 +213,13 @@ def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callabl
         keep.folder.mkdir(parents=True, exist_ok=True)
         locks.enter_context(locked(keep.folder, refuse))
         # The mark makes training refuse this folder, because the labels in it have not been corrected.
-        mark(keep.folder, disk)
+        mark(keep.folder)
     except OSError as error:
         if error.errno not in {errno.ENOSPC, errno.EDQUOT}:  # on a full disk, detection starts all the same
             raise UsageError(
                 f"--keep {keep.folder} is not a writable folder ({error.strerror or error}): choose another"
             ) from error
-    return Keeper(keep, task_folder, disk, say)
+    return Keeper(keep, task_folder, say)
 
 
 @contextmanager
@@ -360,7 +356,7 @@ def _claim_task(
     training_folder = folder / "training" / task
     training_folder.mkdir(parents=True, exist_ok=True)
     with alone(training_folder / "lock", f"task {task} is being trained"):
-        claim_for_training(data, training_folder, Disk(), settings)
+        claim_for_training(data, training_folder, settings)
         yield client
 
 

@@ -18,7 +18,7 @@ from typing import Final
 
 from pydantic import Field, ValidationError
 
-from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.whole_files import remove_path, replace_file, sync_names
 from edgetrain.contracts import Contract, VersionFailure
 
 #: The second file is written after the first, and is read if the first is invalid.
@@ -60,10 +60,9 @@ class StateFile:
     `state` is the state in force, and `_stored` the one in the file. They differ if a full disk has prevented a write.
     """
 
-    def __init__(self, folder: Path, disk: Disk) -> None:
+    def __init__(self, folder: Path) -> None:
         self._files = [folder / name for name in STATE_FILES]
         self._folder = folder
-        self._disk = disk
         # A mark with a newer order than the file's wins: its groups are the order's number and its SHA-256. The ETag is
         # cleared, so that the API sends its full answer again.
         self.state = self._stored = self._read()
@@ -86,12 +85,12 @@ class StateFile:
         """
         if state != self._stored:
             first, copy = self._files
-            replace_file(self._disk, first, _text(state))
+            replace_file(first, _text(state))
             self._stored = state
             with suppress(OSError):  # the state is stored; the copy and the removal of marks are optional
-                replace_file(self._disk, copy, _text(state))
+                replace_file(copy, _text(state))
                 for mark in self._list_marks():
-                    self._disk.remove(self._folder / mark[0])
+                    remove_path(self._folder / mark[0])
         self.state = state
 
     def remember(self, state: State) -> None:
@@ -105,10 +104,10 @@ class StateFile:
                 # order is known only in memory.
                 with suppress(OSError):
                     (self._folder / f"order-{state.sequence}-{state.order_sha256}").touch(exist_ok=False)
-                    self._disk.sync_folder(self._folder)
+                    sync_names(self._folder)
                     for mark in self._list_marks():
                         if int(mark[1]) < state.sequence:
-                            self._disk.remove(self._folder / mark[0])
+                            remove_path(self._folder / mark[0])
 
     def _list_marks(self) -> list[re.Match[str]]:
         """Return a match for each mark in the folder: [0] is its name, [1] the order's sequence, [2] its SHA-256."""

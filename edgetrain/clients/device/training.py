@@ -32,7 +32,6 @@ from typing import Final, Literal
 from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.files import KeptFiles
 from edgetrain.clients.device.heartbeats import Heartbeats
 from edgetrain.clients.device.ledger import DeviceLedger, usable
@@ -173,10 +172,10 @@ class Trainer:
         # The folder of the audit log. `terms.home` is that of the policy's file, and None if there is no such file.
         self._home = terms.home or folder
         self._store = DurableFolder(self._folder)
-        self._files = KeptFiles(self._folder / "files", Disk(), api.transfers.download)
+        self._files = KeptFiles(self._folder / "files", api.transfers.download)
         # A personal model is one that the device has adapted to its own data. This only asks whether the device uses
         # such models, so the store's messages are dropped.
-        self._personal = PersonalStore(folder / "tasks" / terms.task, Disk(), lambda _: None)
+        self._personal = PersonalStore(folder / "tasks" / terms.task, lambda _: None)
         self._sides = open_sides(self._folder)
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}

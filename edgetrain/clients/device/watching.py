@@ -25,11 +25,11 @@ from typing import Final
 from pydantic import BaseModel, ValidationError
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.sharing import Sharing
 from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.names import listed
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts.drift import Counts, CountsPart, Drift, Watch
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.fleet.drift import advance_watch, find_outside
@@ -83,20 +83,18 @@ class Watcher:
     def __init__(
         self,
         folder: Path,
-        disk: Disk,
         say: Callable[[str], None],
         *,
         sharing: Sharing | None = None,
         day_seconds: float = limits.COUNTED_DAY_SECONDS,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        """Load the stored counts. `say` shows a message to the owner, and `disk` is the access to the file system.
+        """Load the stored counts. `say` shows a message to the owner.
 
         Without `sharing`, no part is made. If the owner's choice differs from the stored one, the unsent counts and the
         waiting parts are dropped, so that nothing leaves that was counted under another choice.
         """
         self._file = folder / "counts.json"
-        self._disk = disk
         self._say = say
         self.sharing = sharing
         self._day_seconds = day_seconds
@@ -207,7 +205,7 @@ class Watcher:
             self._stored_at = self._clock()
             try:
                 if body != self._stored:
-                    replace_file(self._disk, self._file, body.encode())
+                    replace_file(self._file, body.encode())
             except OSError as error:
                 if self._failure != (failure := str(error.strerror or error)):
                     self._say(f"cannot store the counts of answers, so they stay in memory: {failure}")

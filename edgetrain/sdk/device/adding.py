@@ -18,12 +18,13 @@ from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.clients.device.data import DataFolder, as_in_a_policy, open_undivided
-from edgetrain.clients.device.disk import UNFINISHED, Disk, write_file
+from edgetrain.clients.device.files import UNFINISHED
 from edgetrain.clients.device.keeping import DRAFT
 from edgetrain.clients.shared.data import read_opened_examples
 from edgetrain.common.locks import locked
 from edgetrain.common.text.folders import files_below, folders_in
 from edgetrain.common.text.names import listed
+from edgetrain.common.whole_files import remove_path, sync_names, sync_to_disk
 from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.datasets.one_client import for_the_owner, make_reader_task
 from edgetrain.datasets.opening import BOXES
@@ -221,16 +222,16 @@ def _store(data: Path, files: Mapping[str, bytes]) -> tuple[Path, ...]:
 
     Training skips hidden files, so it never reads half a file. No file is renamed unless all could be written.
     """
-    disk = Disk()
     drafts = {data / f"{DRAFT}{at}{UNFINISHED}": name for at, name in enumerate(files)}
     try:
         for draft, name in drafts.items():
             (data / name).parent.mkdir(exist_ok=True)
-            write_file(disk, draft, [files[name]])
+            draft.write_bytes(files[name])
+            sync_to_disk(draft)
         for draft, name in drafts.items():
-            disk.replace(draft, data / name)
-            disk.sync_folder((data / name).parent)
+            draft.replace(data / name)
+            sync_names((data / name).parent)
     finally:
         for draft in drafts:
-            disk.remove(draft)
+            remove_path(draft)
     return tuple(data / name for name in files)

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any, Self, Unpack
 from edgetrain import limits
 from edgetrain.clients.device import http
 from edgetrain.clients.device.background import Background
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.installed import make_no_version_error
 from edgetrain.clients.device.kept_apart import read_claimed_data
@@ -124,7 +123,7 @@ class Device:
         given = None if examples is None else copies.follow(parse_place(examples), is_examples=True)
         # The folder to which `add` writes, and the settings with which its files are read.
         self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
-        self._personal = PersonalStore(self._own, Disk(), self._say)
+        self._personal = PersonalStore(self._own, self._say)
         # The options for making personal models, if they are wanted.
         for_personal = None
         if data is not None:

@@ -6,7 +6,6 @@ from pathlib import Path
 import numpy as np
 
 from edgetrain.clients.device.api import DeviceApi
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.identity import device_key
@@ -25,9 +24,8 @@ def enrolled_device(cloud: Cloud, name: str, folder: Path) -> DeviceApi:
     publisher, fleet = connect_publisher(cloud.connection)
     url = cloud.federation.outputs.require("api_url")
     http = UrllibHttp()
-    disk = Disk()
-    identity = join(folder, url, enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http, disk)
-    return DeviceApi(identity, device_key(folder, disk), http)
+    identity = join(folder, url, enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http)
+    return DeviceApi(identity, device_key(folder), http)
 
 
 def next_ticket(device: DeviceApi, task: str) -> Ticket:

@@ -11,7 +11,6 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.device import Device
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.health import HealthMonitor
 from edgetrain.clients.device.identity import read_identity
@@ -40,7 +39,6 @@ class Machine:
     def start(
         self,
         *,
-        disk: Disk | None = None,
         clock: Callable[[], float] | None = None,
         send: str | None = "all",
         keeper: Keeper | None = None,
@@ -48,14 +46,13 @@ class Machine:
     ) -> Device:
         identity, key = read_identity(self.folder)
         now = clock or (lambda: self.cloud.now)
-        disk = disk or Disk()
         return Device(
             task="objects",
             api=DeviceApi(identity, key, self.cloud, clock=now),
-            models=Models(self.folder / "objects", "objects", identity.publisher, load, disk),
-            queue=Queue(self.folder / "queue", disk),
-            health=HealthMonitor(self.folder / "objects", disk),
-            watcher=watcher or Watcher(self.folder / "objects", disk, self.messages.append, clock=now),
+            models=Models(self.folder / "objects", "objects", identity.publisher, load),
+            queue=Queue(self.folder / "queue"),
+            health=HealthMonitor(self.folder / "objects"),
+            watcher=watcher or Watcher(self.folder / "objects", self.messages.append, clock=now),
             choice=Choice.parse(send),
             say=self.messages.append,
             clock=now,
@@ -73,7 +70,7 @@ class Client:
     now: float = 0.0
 
     def __post_init__(self) -> None:
-        join(self.folder / "device", API, self.cloud.code(), self.cloud, Disk())
+        join(self.folder / "device", API, self.cloud.code(), self.cloud)
         identity, key = read_identity(self.folder / "device")
         self.api = DeviceApi(identity, key, self.cloud, clock=lambda: self.cloud.now)
         self.put(a=(X[:5], Y[:5]), b=(X[5:], Y[5:]))

@@ -32,7 +32,6 @@ def main(folder):
     from edgetrain import keys
     from edgetrain.cli import console
     from edgetrain.clients.device import http
-    from edgetrain.clients.device.disk import Disk
     from edgetrain.clients.device.enrolling import join
     from edgetrain.contracts.devices import StagePlan
     from edgetrain.models.inference.made_up_inputs import make_self_test
@@ -45,7 +44,7 @@ def main(folder):
     cloud = Deployment(now=time.time())
     rng = np.random.default_rng(0)
     used = Counter()
-    join(folder, API, cloud.code(), cloud, Disk())
+    join(folder, API, cloud.code(), cloud)
     columns = Columns(*(Number(f"sensor_{at}", mean=5.0123, deviation=1.123) for at in range(20)))
     spec = spec_for((20,), ("worn", "fine"), table_columns=columns.to_json())
     model = json.dumps([[0, 0.01]] * 20).encode()

@@ -10,7 +10,6 @@ from typing import Any
 import numpy as np
 from sklearn.datasets import load_digits
 
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.starting import open_participant
@@ -52,7 +51,7 @@ class OpenRuns(Runs):
         publisher, store = connect_publisher(self._connection)
         url = self.federation.outputs.require("api_url")
         http = UrllibHttp()
-        join(folder, url, enrol(store, publisher, "attic", url, datetime.now(UTC)).code, http, Disk())
+        join(folder, url, enrol(store, publisher, "attic", url, datetime.now(UTC)).code, http)
         digits = load_digits()
         data = folder / "examples"
         data.mkdir()

@@ -14,7 +14,6 @@ import edgetrain
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.device import Device
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.health import HealthMonitor
 from edgetrain.clients.device.http import UrllibHttp
@@ -35,15 +34,15 @@ DOG = [1, 0.9, 0.25, 0.25, 0.75, 0.75]
 
 def start_device(shell: Shell, folder: Path, said: list[str]) -> Device:
     enrolment = shell.json("devices", "enrol", folder.name)
-    join(folder, enrolment["api"], enrolment["code"], UrllibHttp(), Disk())
+    join(folder, enrolment["api"], enrolment["code"], UrllibHttp())
     identity, key = read_identity(folder)
     return Device(
         task="dogs",
         api=DeviceApi(identity, key, UrllibHttp()),
-        models=Models(folder / "dogs", "dogs", identity.publisher, load_tested, Disk()),
-        queue=Queue(folder / "queue", Disk()),
-        health=HealthMonitor(folder / "dogs", Disk()),
-        watcher=Watcher(folder / "dogs", Disk(), said.append),
+        models=Models(folder / "dogs", "dogs", identity.publisher, load_tested),
+        queue=Queue(folder / "queue"),
+        health=HealthMonitor(folder / "dogs"),
+        watcher=Watcher(folder / "dogs", said.append),
         choice=Choice.parse("all"),
         say=said.append,
         clock=lambda: 1e9,

@@ -15,7 +15,6 @@ from PIL import Image
 from edgetrain import keys
 from edgetrain.cli import confirming, console
 from edgetrain.clients.device import starting
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.keeping import KeepOptions
 from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.clients.device.terms import terms_of_options
@@ -123,7 +122,7 @@ def test_no_image_leaves_without_the_option_not_even_one_that_is_queued(edgetrai
     (tmp_path / "a.jpg").write_bytes(jpeg())
     cloud.roll_out(1, lineage={"doubt_score": 0.95})
     words = ("device", "run", "--once", "--camera", str(tmp_path / "a.jpg"))
-    queue = Queue(tmp_path / "device" / "tasks" / "objects" / "queue", Disk())
+    queue = Queue(tmp_path / "device" / "tasks" / "objects" / "queue")
     assert (edgetrain_(*words).code, len(queue)) == (0, 0)
     queue.add(Sighting(id="a" * 32, task="objects", version=1, objects=(), seen_at="2026-01-01T00:00:00+00:00"), jpeg())
     for options in ((), ("--send", "none")):

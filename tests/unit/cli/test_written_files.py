@@ -269,7 +269,7 @@ WITHOUT_ROW = {
     "demo --out": "it needs a cloud; tests/walkthroughs/ runs it",
     **{f"demo {name} --out": "as `demo`" for name in DEMOS},
     "models import-pretrained folder": "it is only read, unlike the folder of `app`",
-    "device run --keep": "written through `Disk`, whose failures the tests of devices inject",
+    "device run --keep": "the tests of devices inject a failure at each step",
 }
 #: Options and arguments whose paths are only read, or have Edgetrain's own state.
 #: Commands that edit a policy have a row anyway.

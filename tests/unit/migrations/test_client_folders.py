@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.starting import load_enrolment
 from edgetrain.clients.device.unrecorded import read_past
@@ -21,7 +20,7 @@ NEWER = b'{"step":99,"position":null,"release":"7.0.0"}'
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
     cloud = Deployment()
-    join(tmp_path, API, cloud.code(), cloud, Disk())
+    join(tmp_path, API, cloud.code(), cloud)
     return tmp_path
 
 

@@ -7,7 +7,6 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.clients.device.api import DeviceApi
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.identity import read_identity
@@ -34,7 +33,7 @@ def cloud() -> Deployment:
 
 @pytest.fixture
 def device(cloud, tmp_path) -> DeviceApi:
-    join(tmp_path, API, cloud.code(), cloud, Disk())
+    join(tmp_path, API, cloud.code(), cloud)
     return DeviceApi(*read_identity(tmp_path), cloud, clock=lambda: cloud.now)
 
 

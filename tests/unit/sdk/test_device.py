@@ -17,7 +17,6 @@ import edgetrain
 from edgetrain import keys
 from edgetrain.clients.device import starting
 from edgetrain.clients.device.data import DataFolder, open_undivided
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.kept_apart import claim_for_training
 from edgetrain.common.reporter import Notes
@@ -83,7 +82,7 @@ def cloud(monkeypatch, tmp_path):
     monkeypatch.setattr("edgetrain.clients.device.http.UrllibHttp", lambda: made)
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
     monkeypatch.chdir(tmp_path)
-    join(tmp_path / "device", API, made.code(), made, Disk())
+    join(tmp_path / "device", API, made.code(), made)
     return made
 
 
@@ -98,7 +97,7 @@ def data(tmp_path):
     """The empty folder on which a command has trained."""
     for name in ("data", "device/training/pumps"):
         (tmp_path / name).mkdir(parents=True)
-    claim_for_training(tmp_path / "data", tmp_path / "device/training/pumps", Disk())
+    claim_for_training(tmp_path / "data", tmp_path / "device/training/pumps")
     return tmp_path / "data"
 
 
@@ -217,7 +216,7 @@ def test_rubbish_changes_no_file(cloud, start, data, rows, labels, words):
 def test_rows_follow_the_owners_layout_and_notation(cloud, start, data):
     roll_out(cloud, 1)
     settings = SiteData(decimal_mark="comma", label_column="zustand")
-    claim_for_training(data, data.parent / "device/training/pumps", Disk(), settings)
+    claim_for_training(data, data.parent / "device/training/pumps", settings)
     (data / "train").mkdir()
     (data / "train/own.csv").write_text("zustand;age;note;heat\nlow;1;a;0,5\n")
     assert start().add(ROW, "high")[0].parent == data / "train"
@@ -264,7 +263,7 @@ def test_added_rows_are_not_taken_for_totals_titles_or_units(cloud, start, data,
 def test_a_policy_skips_the_totals_of_the_owners_files_and_no_added_row(cloud, start, data):
     roll_out_zeros(cloud, LOOKALIKE_TASK)
     settings = SiteData(totals="skip")
-    claim_for_training(data, data.parent / "device/training/pumps", Disk(), settings)
+    claim_for_training(data, data.parent / "device/training/pumps", settings)
     rows = typed_rows.LOOKALIKES["a total by its word"]
     frame = pd.DataFrame(rows, columns=typed_rows.NAMES)
     frame.to_csv(data / "own.csv", index=False, encoding="utf-8-sig", lineterminator="\r\n")

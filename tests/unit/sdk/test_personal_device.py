@@ -8,7 +8,6 @@ from typer.testing import CliRunner
 
 import edgetrain
 from edgetrain.cli.app import app
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.kept_apart import claim_for_training
 from edgetrain.clients.device.personal_inputs import find_obstacle
@@ -27,7 +26,7 @@ def cloud(monkeypatch, tmp_path):
     monkeypatch.setattr("edgetrain.clients.device.http.UrllibHttp", lambda: made)
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
     monkeypatch.chdir(tmp_path)
-    join(tmp_path / "device", API, made.code(), made, Disk())
+    join(tmp_path / "device", API, made.code(), made)
     roll_out_trees(made, 1)
     (tmp_path / "row.jsonl").write_text(json.dumps(ROW) + "\n")
     return made
@@ -63,7 +62,7 @@ def test_the_command_makes_it_before_it_answers_once(tmp_path, options):
     write_examples(tmp_path / "data", 120)
     if not options:
         (tmp_path / "device/training/pumps").mkdir(parents=True)
-        claim_for_training(tmp_path / "data", tmp_path / "device/training/pumps", Disk())
+        claim_for_training(tmp_path / "data", tmp_path / "device/training/pumps")
     done = run(f"{RUN} --personal {options}")
     (line,) = [json.loads(line) for line in done.stdout.splitlines() if "_aws" not in line]
     assert (line["version"], line["model"], line["label"]) == (1, "personal", "good")

@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from tests.helpers.devices.machines import Client, Machine
 from tests.helpers.fakes.devices import API, Deployment
@@ -18,7 +17,7 @@ def cloud() -> Deployment:
 @pytest.fixture
 def machine(cloud: Deployment, tmp_path: Path) -> Machine:
     folder = tmp_path / "device"
-    join(folder, API, cloud.code(), cloud, Disk())
+    join(folder, API, cloud.code(), cloud)
     return Machine(folder, cloud)
 
 

@@ -1,6 +1,5 @@
 """A device counts its input and tells its owner of a change. Counts leave only on the owner's terms."""
 
-import errno
 import io
 import json
 from types import SimpleNamespace
@@ -9,7 +8,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.running import Pauses, Runner
@@ -30,6 +28,7 @@ from edgetrain.sdk.sites.owner import open_site
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.counts import build_counts
+from tests.helpers.fakes.disks import full_disk
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 
 COLUMNS = Columns(Number("pressure", mean=5.0, deviation=1.1), Category("line", ["A"]))
@@ -65,11 +64,10 @@ class Pump:
         files[keys.SELF_TEST_FILE] = make_self_test(model, spec)
         self.cloud.rollouts.roll_out(self.cloud.versions.publish("objects", version, files), 100, plan=plan)
 
-    def start(self, *, shares=True, terms=None, disk=None):
+    def start(self, *, shares=True, terms=None):
         sharing = Sharing(terms or terms_of_options("objects")) if shares else None
         self.watcher = Watcher(
             self.machine.folder,
-            disk or Disk(),
             self.machine.messages.append,
             sharing=sharing,
             clock=lambda: self.cloud.now,
@@ -225,12 +223,10 @@ def test_a_rejected_part_blocks_no_report(pump):
 
 
 def test_a_full_disk_and_a_damaged_file_stop_only_the_sending(pump):
-    class Full(Disk):
-        def write(self, *_):
-            raise OSError(errno.ENOSPC, "No space left on device")
-
+    pump.machine.start(send=None).sync()
     (pump.machine.folder / "counts.json").write_text("{")
-    pump.start(disk=Full()).measure(100, PSI)
+    with full_disk():
+        pump.start().measure(100, PSI)
     assert [*map(pump.count_messages, ("is damaged", "No space", "far outside the training data: pressure"))] == [
         1,
         1,

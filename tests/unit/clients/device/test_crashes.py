@@ -10,7 +10,7 @@ from edgetrain.clients.device.identity import IDENTITY_FILE, KEY_FILE, read_iden
 from edgetrain.errors import ApiUnavailable
 from tests.helpers.devices.machines import Machine
 from tests.helpers.fakes.devices import API, Deployment
-from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.disks import full_disk, killed_at, stumbling_disk
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import use_matrices
 
@@ -21,7 +21,7 @@ STEPS = 100
 def prepared(folder: Path, model: str = "good") -> Machine:
     """Return a device that runs version 1 and should update to version 2."""
     cloud = Deployment()
-    join(folder, API, cloud.code(), cloud, StumblingDisk())
+    join(folder, API, cloud.code(), cloud)
     machine = Machine(folder, cloud)
     cloud.roll_out(1, model=model)
     machine.start().sync()
@@ -52,8 +52,7 @@ def test_killed_at_each_step_of_an_update(tmp_path: Path, monkeypatch, model: st
     found = []
     for step in range(STEPS):
         machine = prepared(tmp_path / str(step), model)
-        disk = StumblingDisk(killed, step)
-        if not killed_while(lambda machine=machine, disk=disk: machine.start(disk=disk).sync()):
+        if not killed_at(step, lambda machine=machine: machine.start().sync()):
             break
         found.append(version_without_the_network(machine))
         device = machine.start()
@@ -71,8 +70,7 @@ def test_killed_at_each_step_of_going_back(tmp_path: Path):
         machine = prepared(tmp_path / str(step))
         machine.start().sync()
         machine.cloud.rollouts.roll_back("objects")
-        disk = StumblingDisk(killed, step)
-        if not killed_while(lambda machine=machine, disk=disk: machine.start(disk=disk).sync()):
+        if not killed_at(step, lambda machine=machine: machine.start().sync()):
             break
         found.append(version_without_the_network(machine))
         device = machine.start()
@@ -84,24 +82,17 @@ def test_killed_at_each_step_of_going_back(tmp_path: Path):
 
 def test_a_disk_that_is_full_at_any_step_of_an_update(tmp_path: Path):
     """From that step on, nothing can be written, but files can be deleted."""
-
-    class FullDisk(StumblingDisk):
-        def _step(self, name: str) -> None:
-            self.steps.append(name)
-            if len(self.steps) > (self.at or 0) and name == "write":
-                full()
-
     for step in range(STEPS):
         machine = prepared(tmp_path / str(step))
-        disk = FullDisk(at=step)
-        device = machine.start(disk=disk)
-        device.sync()
-        assert device.look(jpeg()).version in {1, 2}, step
+        with full_disk(after=step) as steps:
+            device = machine.start()
+            device.sync()
+            assert device.look(jpeg()).version in {1, 2}, step
         assert version_without_the_network(machine) in {1, 2}, step
         again = machine.start()
         again.sync()
         assert again.models.running.version == 2, step
-        if len(disk.steps) <= step:
+        if len(steps) <= step:
             break
     assert 20 < step < STEPS
 
@@ -119,15 +110,15 @@ def test_an_enrolment_that_is_cut_off_is_done_again_with_the_same_code(tmp_path:
         cloud = Deployment()
         folder = tmp_path / str(step)
         code = cloud.code()
-        disk = StumblingDisk(ended, step)
         try:
-            join(folder, API, code, cloud, disk)
+            with stumbling_disk(ended, step) as steps:
+                join(folder, API, code, cloud)
         except Ended:
             if not (folder / IDENTITY_FILE).exists():
-                join(folder, API, code, cloud, StumblingDisk())
+                join(folder, API, code, cloud)
         (row,) = cloud.devices.devices()
         assert read_identity(folder)[0].device == row.device, step
         assert (folder / KEY_FILE).stat().st_mode & 0o777 == 0o600
-        if len(disk.steps) <= step:
+        if len(steps) <= step:
             break
     assert step > 5

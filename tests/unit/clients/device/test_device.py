@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.contracts import RolloutOrder
 from edgetrain.errors import ApiUnavailable, DeviceRefused, ModelDiverged, UsageError
@@ -31,7 +30,7 @@ def test_a_folder_that_cannot_be_written_is_named(cloud: Deployment, tmp_path):
     with pytest.raises(
         UsageError, match=r"file/device is not writable \(Not a directory\): choose another folder with --folder"
     ):
-        join(tmp_path / "file" / "device", API, cloud.code(), cloud, Disk())
+        join(tmp_path / "file" / "device", API, cloud.code(), cloud)
     assert cloud.asked == []
 
 

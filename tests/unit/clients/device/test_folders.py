@@ -12,7 +12,6 @@ import edgetrain
 from edgetrain import limits
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import PipedCamera
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import GROWING_SECONDS, QUIET_SECONDS, Files
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.models.inference.predictor import Predictor
@@ -123,7 +122,7 @@ def test_a_writer_that_pauses_within_a_number(pumps, folder):
 
 def test_a_start_that_resumes_answers_a_last_line_once(pumps, folder, tmp_path):
     def start():
-        lines, messages = ask_device(pumps, Files(folder, answered=Answered(tmp_path, folder, Disk(), lambda _: None)))
+        lines, messages = ask_device(pumps, Files(folder, answered=Answered(tmp_path, folder, lambda _: None)))
         return [line["line"] for line in lines], len(messages)
 
     (file := folder / "a.csv").write_text(HEADER + "1,A,5\n2,A,6")

@@ -6,7 +6,6 @@ import pandas as pd
 import pytest
 
 from edgetrain.clients.device.answered import Answered
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
@@ -149,7 +148,7 @@ def test_a_growing_file_keeps_its_history_over_pauses_and_restarts(forecaster, m
     for count, unfinished in ((5, ""), (13, ""), (14, ROWS[14][:-3]), (14, ROWS[14][:-3]), (20, "")):
         log.write_text("".join([HEADER, *ROWS[:count], unfinished]))
         if restarts or source is None:
-            source = Files(log.parent, answered=Answered(tmp_path, log.parent, Disk(), print), clock=clock)
+            source = Files(log.parent, answered=Answered(tmp_path, log.parent, print), clock=clock)
         assert forecaster.answer(source) == EXPECTED[: max(0, count - 11)]
     assert sum("needs a whole window" in message for message in machine.messages) == 1
 
@@ -186,7 +185,7 @@ def test_a_meter_that_sends_only_times_shows_in_the_health(forecaster, cloud):
 
 @pytest.mark.usefixtures("forecaster")
 def test_windows_are_neither_kept_nor_sent(machine, tmp_path):
-    keeper = Keeper(KeepOptions(tmp_path), machine.folder, Disk(), print)
+    keeper = Keeper(KeepOptions(tmp_path), machine.folder, print)
     with pytest.raises(UsageError, match="leave out --keep"):
         machine.start(send=None, keeper=keeper).predictor()
     with pytest.raises(UsageError, match="leave out --send"):

@@ -10,7 +10,6 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import PipedCamera
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
@@ -20,7 +19,7 @@ from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.federated.fleet.health import assess_health
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Number
-from tests.helpers.fakes.disks import full
+from tests.helpers.fakes.disks import full_disk
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 
@@ -28,11 +27,6 @@ from tests.helpers.fakes.predictors import spec_for, use_matrices
 @pytest.fixture(autouse=True)
 def matrices(monkeypatch):
     use_matrices(monkeypatch)
-
-
-class FullDisk(Disk):
-    def write(self, *_):
-        full()
 
 
 class LineByLine(io.BytesIO):
@@ -53,10 +47,10 @@ def install(machine, *versions):
         run(machine)
 
 
-def run(machine, source=None, disk=None):
+def run(machine, source=None):
     """Start the device with `--once`, and return each answer's version and number."""
     lines = []
-    device = machine.start(send=None, disk=disk)
+    device = machine.start(send=None)
     source = StandardInput(io.BytesIO(source)) if isinstance(source, bytes) else source
     Runner(device, source, pauses=Pauses(), tell=lines.append, say=machine.messages.append).once()
     device.models.close()
@@ -112,7 +106,7 @@ def test_the_predecessor_finds_its_header_in_a_resumed_file(machine, cloud, tmp_
     for version, name in [(1, "Heat"), (2, "Noise")]:
         roll_out(cloud, version, [name])
         (folder / "a.csv").write_text("Heat\n" + "5\n" * version)
-        assert run(machine, Files(folder, answered=Answered(tmp_path, folder, Disk(), print))) == [(1, 5)]
+        assert run(machine, Files(folder, answered=Answered(tmp_path, folder, print))) == [(1, 5)]
 
 
 def test_an_update_in_the_middle_of_a_file_is_not_a_failure(machine, cloud):
@@ -162,7 +156,8 @@ def test_a_rollback_on_a_full_disk_lasts_and_allows_no_replay(machine, cloud, st
     first = steps[0][0]
     cloud.rollouts.roll_back("objects")
     for cloud.away in (False, True):
-        assert run(machine, jpeg(), FullDisk()) == [(first, None)]
+        with full_disk():
+            assert run(machine, jpeg()) == [(first, None)]
     assert listed(cloud) == (first, first, "unhealthy", "its disk is full")
     cloud.away = False
     cloud.devices.change_rollout("objects", lambda _: withdrawn)
@@ -172,7 +167,8 @@ def test_a_rollback_on_a_full_disk_lasts_and_allows_no_replay(machine, cloud, st
 
 def test_a_full_disk_keeps_only_the_newest_order(tmp_path):
     for sequence in (9, 10):
-        StateFile(tmp_path, FullDisk()).remember(State(sequence=sequence, order_sha256="a" * 64))
+        with full_disk():
+            StateFile(tmp_path).remember(State(sequence=sequence, order_sha256="a" * 64))
     assert [path.name for path in tmp_path.iterdir()] == [f"order-10-{'a' * 64}"]
 
 
@@ -180,7 +176,8 @@ def test_an_update_waits_for_room_and_for_its_files(machine, cloud):
     install(machine, ["Heat"])
     roll_out(cloud, 2, ["Heat"])
     assert listed(cloud) == (2, 1, "waiting")
-    run(machine, disk=FullDisk())
+    with full_disk():
+        run(machine)
     assert listed(cloud) == (2, 1, "unhealthy", "its disk is full")
     cloud.instead[keys.MODEL_FILE] = b"other"
     run(machine)

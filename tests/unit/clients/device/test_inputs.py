@@ -1,6 +1,5 @@
 """A device that runs a model of rows: files, folders and standard input, and earlier devices."""
 
-import errno
 import io
 import json
 import sys
@@ -13,7 +12,6 @@ import pytest
 
 from edgetrain import keys, limits
 from edgetrain.clients.device.answered import Answered
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
@@ -23,6 +21,7 @@ from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Text
 from tests.helpers.devices.features import leave_out
 from tests.helpers.fakes.api import detector
+from tests.helpers.fakes.disks import full_disk
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_notes
 
@@ -314,7 +313,7 @@ def test_a_roll_out_says_what_it_discloses(cloud):
         assert words in notice
 
 
-def resumed(machine, folder: Path, *, stop_after: int = 0, disk: Disk | None = None) -> list[dict]:
+def resumed(machine, folder: Path, *, stop_after: int = 0) -> list[dict]:
     """Start the device with `--once --resume`, and return its lines."""
     lines = []
 
@@ -323,7 +322,7 @@ def resumed(machine, folder: Path, *, stop_after: int = 0, disk: Disk | None = N
         if len(lines) == stop_after:
             runner.stop()
 
-    answered = Answered(machine.folder, folder, disk or Disk(), machine.messages.append)
+    answered = Answered(machine.folder, folder, machine.messages.append)
     source = Files(folder, answered=answered, excluded=[machine.folder])
     runner = Runner(machine.start(send=None), source, pauses=Pauses(), tell=tell, say=machine.messages.append)
     runner.once()
@@ -355,12 +354,10 @@ def test_a_start_that_resumes_continues_a_file_that_has_grown(machine, cloud, tm
 
 
 def test_a_full_disk_does_not_stop_a_start_that_resumes(machine, cloud, tmp_path: Path):
-    class Full(Disk):
-        def write(self, *_) -> None:
-            raise OSError(errno.ENOSPC, "No space left on device")
-
     cloud.roll_out(1)
     for name in "ab":
         (tmp_path / f"{name}.jpg").write_bytes(jpeg())
-    assert len(resumed(machine, tmp_path, disk=Full())) == 2
+    machine.start(send=None).sync()
+    with full_disk():
+        assert len(resumed(machine, tmp_path)) == 2
     assert len([message for message in machine.messages if "cannot store which files" in message]) == 1

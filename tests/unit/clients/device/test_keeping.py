@@ -12,7 +12,6 @@ import pytest
 from PIL import Image
 
 from edgetrain import limits
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.doubts import find_doubtful_class
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.scenes import Scenes, as_rgb, compute_sights
@@ -25,7 +24,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.images.decoding import read_image
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers
-from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.disks import full, killed, killed_at, stumbling_disk
 from tests.helpers.fakes.images import exif, file_of
 from tests.helpers.fakes.predictors import spec_for
 
@@ -54,10 +53,9 @@ class Camera:
         self.folder.mkdir(parents=True)
         self.start()
 
-    def start(self, disk: Disk | None = None, **options) -> None:
-        disk = disk or Disk()
+    def start(self, **options) -> None:
         chosen = replace(KeepOptions(self.folder, source=self.root), **options)
-        self.keeper = Keeper(chosen, self.root, disk, self.said.append, lambda: self.now)
+        self.keeper = Keeper(chosen, self.root, self.said.append, lambda: self.now)
 
     def see(self, image: int | np.ndarray | bytes, doubtful=(FOX,), labels=LABELS) -> int:
         """Return the number of images in the folder afterwards."""
@@ -197,10 +195,10 @@ def test_a_fixed_camera_keeps_a_scene_once(camera):
 
 def test_the_oldest_scenes_are_forgotten(tmp_path):
     sights = [compute_sights(scene(seed), [FOX]) for seed in range(3)]
-    scenes = Scenes(tmp_path, Disk(), most=2)
+    scenes = Scenes(tmp_path, most=2)
     for one in sights:
         scenes.add(one)
-    for memory in (scenes, Scenes(tmp_path, Disk())):
+    for memory in (scenes, Scenes(tmp_path)):
         assert [*map(memory.has_all, sights)] == [False, True, True]
 
 
@@ -246,18 +244,17 @@ def test_labels_with_other_classes_are_not_mixed(camera):
 
 @pytest.mark.parametrize("stumble", [killed, full])
 def test_a_kill_or_a_full_disk_at_any_step_leaves_whole_pairs(tmp_path, stumble):
-    counted = StumblingDisk()
     whole = Camera(tmp_path / "whole")
-    whole.start(counted)
-    whole.see(0)
+    with stumbling_disk() as steps:
+        whole.see(0)
     (expected,) = whole.images()
-    for step in range(len(counted.steps)):
+    for step in range(len(steps)):
         camera = Camera(tmp_path / str(step))
-        camera.start(StumblingDisk(stumble, step))
         if stumble is killed:
-            assert killed_while(lambda camera=camera: camera.see(0))
+            assert killed_at(step, lambda camera=camera: camera.see(0))
         else:
-            assert camera.see(0) or "No space left" in camera.said[0]
+            with stumbling_disk(full, step):
+                assert camera.see(0) or "No space left" in camera.said[0]
         for image in camera.images():
             assert image.read_bytes() == expected.read_bytes()
             assert image.with_suffix(".txt").read_bytes() == expected.with_suffix(".txt").read_bytes()

@@ -17,7 +17,6 @@ from edgetrain.clients.device import personalising, starting
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.identity import read_identity
@@ -59,7 +58,7 @@ class Pump:
         self.data = self.root / "data"
         self.own = self.home / "tasks/pumps/personal"
         self.training = self.home / "training/pumps"
-        join(self.home, API, self.cloud.code(), self.cloud, Disk())
+        join(self.home, API, self.cloud.code(), self.cloud)
         self.data.mkdir()
         (self.root / "row.jsonl").write_text(json.dumps(ROW) + "\n")
 

@@ -6,11 +6,10 @@ from pathlib import Path
 import pytest
 
 from edgetrain.clients.device.choice import Choice
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.errors import UsageError
 from tests.helpers.fakes.devices import FOUND
-from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.disks import full_disk, killed_at
 from tests.helpers.fakes.images import jpeg
 
 
@@ -18,8 +17,8 @@ def sighting(name: str) -> Sighting:
     return Sighting(id=name, task="objects", version=1, objects=Sighting.rows((FOUND,)), seen_at="now")
 
 
-def queue_in(folder: Path, disk: Disk | None = None, **limits: int) -> Queue:
-    return Queue(folder, disk or Disk(), clock=count(1).__next__, **limits)
+def queue_in(folder: Path, **limits: int) -> Queue:
+    return Queue(folder, clock=count(1).__next__, **limits)
 
 
 def names(queue: Queue) -> list[str]:
@@ -75,14 +74,9 @@ def test_so_they_do_for_bytes(tmp_path: Path):
 
 def test_on_a_full_disk_the_oldest_make_room_and_then_the_image_is_dropped(tmp_path: Path):
     queue_in(tmp_path).add(sighting("old"), b"x")
-
-    class FullDisk(StumblingDisk):
-        def _step(self, name: str) -> None:
-            if name == "write":
-                full()
-
-    queue = queue_in(tmp_path, FullDisk())
-    queue.add(sighting("new"), b"x")
+    queue = queue_in(tmp_path)
+    with full_disk():
+        queue.add(sighting("new"), b"x")
     assert names(queue) == []
     assert queue.dropped == 2
     assert list(tmp_path.iterdir()) == []
@@ -92,8 +86,8 @@ def test_killed_at_each_step_of_adding(tmp_path: Path):
     for step in range(20):
         folder = tmp_path / str(step)
         queue_in(folder).add(sighting("first"), b"x")
-        queue = Queue(folder, StumblingDisk(killed, step), clock=lambda: 2)
-        if not killed_while(lambda queue=queue: queue.add(sighting("second"), b"y" * 100)):
+        queue = Queue(folder, clock=lambda: 2)
+        if not killed_at(step, lambda queue=queue: queue.add(sighting("second"), b"y" * 100)):
             break
         again = queue_in(folder)
         assert names(again) in (["first"], ["first", "second"])

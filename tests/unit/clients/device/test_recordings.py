@@ -10,7 +10,6 @@ import soundfile
 from edgetrain import keys
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.data import DataFolder
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.running import Pauses, Runner
@@ -84,7 +83,7 @@ class Listener:
     """A started device, and its lines."""
 
     def __init__(self, machine, keep=None):
-        keeper = keep and Keeper(KeepOptions(*keep), machine.folder, Disk(), machine.messages.append)
+        keeper = keep and Keeper(KeepOptions(*keep), machine.folder, machine.messages.append)
         self.machine = machine
         self.device = machine.start(send=None, keeper=keeper)
         self.lines = []
@@ -136,7 +135,7 @@ def test_each_window_of_a_growing_file_is_answered_once(machine, cloud, tmp_path
     for written in (b"", half, body):  # the recorder also changes the length in its header
         (folder / f"a.{ending}").write_bytes(written)
         if restarts or source is None:
-            source = Files(folder, answered=Answered(tmp_path, folder, Disk(), print), clock=lambda: now[0])
+            source = Files(folder, answered=Answered(tmp_path, folder, print), clock=lambda: now[0])
         listener.answer(source, is_last=False)
         now[0] += 60
         answers = listener.answer(source, is_last=False)

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 import numpy as np
 import pytest
 
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.files import KeptFiles
 from edgetrain.clients.device.transfers import Transfers
 from edgetrain.contracts import TaskFile
@@ -34,7 +33,7 @@ class Link:
 
 
 def open_files(folder, link):
-    files = KeptFiles(folder, Disk(), Transfers(link).download)
+    files = KeptFiles(folder, Transfers(link).download)
     files.sweep([FILE])
     return files
 
@@ -100,7 +99,7 @@ def test_an_answer_that_ends_early_loses_no_progress(tmp_path, page):
     starts = []
     file = TaskFile(url=FILE.url, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
     answers = iter([page, body[:70_000], page, body[70_000:]])
-    files = KeptFiles(tmp_path, Disk(), lambda _url, _size, start: starts.append(start) or [next(answers)])
+    files = KeptFiles(tmp_path, lambda _url, _size, start: starts.append(start) or [next(answers)])
     for _ in range(3):
         with pytest.raises(ApiUnavailable, match="the answer ended at byte"):
             files.read(file)

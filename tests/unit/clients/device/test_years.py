@@ -13,7 +13,6 @@ from PIL import Image
 from edgetrain import limits
 from edgetrain.clients.device import starting
 from edgetrain.clients.device.answered import Answered
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.queue import Queue
@@ -100,12 +99,12 @@ def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
     for folder in (own, watched, kept):
         folder.mkdir()
     year = Year(cloud, own.parent, begin_day)
-    watcher = Watcher(own, Disk(), ignore, sharing=Sharing(terms_of_options("objects")), clock=year.clock)
-    keeper = None if model == "rows" else Keeper(KeepOptions(kept, source=watched), own, Disk(), ignore, year.clock)
+    watcher = Watcher(own, ignore, sharing=Sharing(terms_of_options("objects")), clock=year.clock)
+    keeper = None if model == "rows" else Keeper(KeepOptions(kept, source=watched), own, ignore, year.clock)
     device = Machine(own.parent, cloud).start(send="all" if keeper else None, keeper=keeper, watcher=watcher)
     report = device._api.report
     device._api.report = lambda sent: (report(sent), sent.counts and shared.append(year.day))
-    source = Files(watched, answered=Answered(own, watched, Disk(), ignore), clock=year.clock)
+    source = Files(watched, answered=Answered(own, watched, ignore), clock=year.clock)
     runner = Runner(
         device,
         source,
