@@ -34,7 +34,6 @@ from edgetrain import keys
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.clients.device.api import DeviceApi
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.identity import device_key
@@ -141,9 +140,8 @@ def enrolled(connection: Connection, url: str, name: str, folder: Path) -> Devic
     """Enrol a device and return its API."""
     publisher, store = connect_publisher(connection)
     http = UrllibHttp()
-    disk = Disk()
     code = enrol(store, publisher, name, url, datetime.now(UTC)).code
-    return DeviceApi(join(folder, url, code, http, disk), device_key(folder, disk), http)
+    return DeviceApi(join(folder, url, code, http), device_key(folder), http)
 
 
 @contextmanager
