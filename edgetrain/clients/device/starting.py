@@ -6,8 +6,6 @@ while another trains, but no two can do the same job.
 """
 
 import errno
-import fcntl
-import os
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -20,7 +18,6 @@ from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.conditions import Condition
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.device import Device
-from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.greeting import skip_greeting
 from edgetrain.clients.device.health import HealthMonitor
 from edgetrain.clients.device.http import Http
@@ -49,6 +46,7 @@ from edgetrain.clients.device.training import RETRY_SECONDS, Contribution, Train
 from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
+from edgetrain.common.locks import locked
 from edgetrain.common.p256 import PrivateKey
 from edgetrain.common.text.addresses import find_address
 from edgetrain.contracts import SiteData
@@ -94,7 +92,6 @@ def open_device(
     """
     choice = Choice.parse(send)
     identity, key = load_enrolment(folder, task, api)
-    disk = Disk()
     task_folder = folder / "tasks" / task
     task_folder.mkdir(parents=True, exist_ok=True)
     remedy = ": stop the other process. If it is a Python program, let it open the device with updates=False"
@@ -105,17 +102,17 @@ def open_device(
             keeper = _keeper(keep, task_folder, locks, say)
         if sharing is not None and has_spent(folder):
             say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
-        watcher = Watcher(task_folder, disk, say, sharing=sharing, day_seconds=day_seconds)
+        watcher = Watcher(task_folder, say, sharing=sharing, day_seconds=day_seconds)
         locks.callback(watcher.store)
         skip_greeting()  # keeps the message that LiteRT prints with its first model from the user
-        models = model or Models(task_folder, task, identity.publisher, load_tested, disk)
-        personal = PersonalStore(task_folder, disk, say)
+        models = model or Models(task_folder, task, identity.publisher, load_tested)
+        personal = PersonalStore(task_folder, say)
         if model is None:
             # This removes the personal models of versions that are gone, and records for other processes whether
             # personal models are in use.
             personal.sweep()
             personal.mark_use(is_in_use=is_personal)
-        queue = Queue(task_folder / "queue", disk)
+        queue = Queue(task_folder / "queue")
         if not choice.allows_sending and (waiting := len(queue)):
             say(
                 f"images that an earlier start has queued stay on this device, {waiting:,} in {task_folder / 'queue'}: "
@@ -127,7 +124,7 @@ def open_device(
                 api=DeviceApi(identity, key, http, transfers=Transfers(http, say)),
                 models=models,
                 queue=queue,
-                health=HealthMonitor(task_folder, disk),
+                health=HealthMonitor(task_folder),
                 watcher=watcher,
                 choice=choice,
                 say=say,
@@ -202,31 +199,27 @@ def create_personaliser(
         api=DeviceApi(*load_enrolment(folder, device.task, api), http, transfers=Transfers(http, say)),
         options=options,
         machine=Machine(),
-        disk=Disk(),
         say=say,
     )
 
 
 def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
     """Create the folder for doubtful images, and lock it until `locks` ends."""
-    disk = Disk()
+
+    def refuse() -> None:
+        raise UsageError(f"another process keeps images in {keep.folder}: expected a separate folder for each")
+
     try:
         keep.folder.mkdir(parents=True, exist_ok=True)
-        handle = os.open(keep.folder, os.O_RDONLY)
-        locks.callback(os.close, handle)
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        locks.enter_context(locked(keep.folder, refuse))
         # The mark makes training refuse this folder, because the labels in it have not been corrected.
-        mark(keep.folder, disk)
-    except BlockingIOError as error:
-        raise UsageError(
-            f"another process keeps images in {keep.folder}: expected a separate folder for each"
-        ) from error
+        mark(keep.folder)
     except OSError as error:
         if error.errno not in {errno.ENOSPC, errno.EDQUOT}:  # on a full disk, detection starts all the same
             raise UsageError(
                 f"--keep {keep.folder} is not a writable folder ({error.strerror or error}): choose another"
             ) from error
-    return Keeper(keep, task_folder, disk, say)
+    return Keeper(keep, task_folder, say)
 
 
 @contextmanager
@@ -363,7 +356,7 @@ def _claim_task(
     training_folder = folder / "training" / task
     training_folder.mkdir(parents=True, exist_ok=True)
     with alone(training_folder / "lock", f"task {task} is being trained"):
-        claim_for_training(data, training_folder, Disk(), settings)
+        claim_for_training(data, training_folder, settings)
         yield client
 
 
@@ -413,11 +406,11 @@ def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, 
 @contextmanager
 def alone(file: Path, what: str, remedy: str = "") -> Iterator[None]:
     """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
-    # A file in a read-only folder can be locked, too.
-    is_read_only = file.exists() and not os.access(file, os.W_OK)
-    with file.open() if is_read_only else file.open("w") as handle:
-        try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            raise DeviceBusy(f"{what} on this device already{remedy}") from error
+
+    def refuse() -> None:
+        raise DeviceBusy(f"{what} on this device already{remedy}")
+
+    if not file.exists():  # an existing one may be read-only
+        file.touch()
+    with locked(file, refuse):
         yield
