@@ -18,7 +18,7 @@ from rich.table import Table
 
 from edgetrain import limits
 from edgetrain.clients.device.api import SPARE_SECONDS
-from edgetrain.clients.device.http import MAX_IDLE_SECONDS
+from edgetrain.common.http import MAX_IDLE_SECONDS
 from edgetrain.federated.fleet.pace import COUNTED_SECONDS, RENEWED_SECONDS, SAMPLE
 from edgetrain.federated.fleet.sleep import REPORTS_PER_STAGE, compute_idle_pause
 from edgetrain.server.api.rounds import pacing

@@ -22,16 +22,17 @@ from email.utils import parsedate_to_datetime
 from functools import partial
 from importlib.util import find_spec
 from itertools import chain, repeat
-from typing import Any, Final
+from typing import Final
 from urllib.parse import quote, urlencode
 
 from pydantic import AliasPath, ConfigDict, Field, ValidationError
 
 from edgetrain import limits
-from edgetrain.clients.device.http import Answer, Http
+from edgetrain.clients.device.http import Http
 from edgetrain.clients.device.identity import Identity
 from edgetrain.clients.device.queue import Sighting
 from edgetrain.clients.device.transfers import Transfers
+from edgetrain.common.http import Reply
 from edgetrain.common.p256 import PrivateKey, public_pem
 from edgetrain.contracts import (
     Availability,
@@ -186,15 +187,15 @@ class DeviceApi:
         # These fields come from headers, and apply whatever the status is.
         told = partial(
             Told,
-            seconds=_read_seconds(reply, "retry-after", 0),
-            report_seconds=_read_seconds(reply, "x-report-seconds", 0) or None,
+            seconds=reply.read_seconds("retry-after", 0),
+            report_seconds=reply.read_seconds("x-report-seconds", 0) or None,
             stage=_read_stage(reply),
         )
         # 304: the assignment still has this ETag. 404: the device has no version, and the error's message says why.
         if reply.status == 304:
             return told(None, etag)
         if reply.status == 404:
-            return told(None, "", refusal=_problem(reply)[1])
+            return told(None, "", refusal=_explain_refusal(reply))
         return told(self._read(DeviceModel, _require_success(reply)), reply.headers.get("etag", ""))
 
     def report(self, report: DeviceReport) -> None:
@@ -253,7 +254,7 @@ class DeviceApi:
         if reply.status != 204:
             return NextTask(self._read(Ticket, reply))
         return NextTask(
-            None, _read_seconds(reply, "retry-after", limits.DEVICE_POLL_SECONDS), reply.headers.get("x-waits-for", "")
+            None, reply.read_seconds("retry-after", limits.DEVICE_POLL_SECONDS), reply.headers.get("x-waits-for", "")
         )
 
     def heartbeat(self, ticket: Ticket, *, has_stopped: bool = False) -> None:
@@ -351,14 +352,14 @@ class DeviceApi:
             UpdateReply, _require_success(self._call("POST", path, message.model_dump_json().encode(), headers))
         )
 
-    def _read[Reply: Contract](self, kind: type[Reply], reply: Answer) -> Reply:
+    def _read[Body: Contract](self, kind: type[Body], reply: Reply) -> Body:
         """Parse an answer's body as the contract `kind`, or raise `ApiRefused`."""
         try:
             return kind.model_validate_json(reply.body)
         except ValidationError as error:
             raise ApiRefused(f"{self._identity.api} is not an Edgetrain API") from error
 
-    def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+    def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Reply:
         """Send a request, and repeat it once if this device's clock was wrong or its token had been used.
 
         A request may reach the API twice, by accident or because an attacker replays it. The API then refuses the
@@ -369,14 +370,14 @@ class DeviceApi:
         reply = self._send(method, path, body, headers)
         if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
             reply = self._send(method, path, body, headers)
-        if reply.status in REFUSED and not _problem(reply)[0]:  # API Gateway's own errors have no code
+        if reply.status in REFUSED and not reply.read_problem()[0]:  # API Gateway's own errors have no code
             raise DeviceRefused(
                 f"the API rejects this device ({reply.status}): "
                 f"it was revoked, or {self._identity.api} belongs to another deployment"
             )
         return reply
 
-    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Reply:
         """Send a request once, with a token. Every method but GET counts as a change, and gets a new token."""
         identifying = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
         return self._http.request(method, self._identity.api + path, {**headers, **identifying}, body)
@@ -396,7 +397,7 @@ class DeviceApi:
             self._kept = token, now + limits.DEVICE_TOKEN_SECONDS - SPARE_SECONDS
         return token
 
-    def _set_clock(self, reply: Answer) -> bool:
+    def _set_clock(self, reply: Reply) -> bool:
         """Adopt the time in an answer's `Date` header, and return whether it did.
 
         Tokens carry the time, so a wrong clock gets them refused. A difference below `TRUSTED_SECONDS` is ignored.
@@ -445,45 +446,30 @@ def _list_features(allowed: Collection[str] = ()) -> str:
     return ",".join(sorted({*FEATURES, ONNX_RUNTIME, *allowed} - absent))
 
 
-def _require_success(reply: Answer) -> Answer:
+def _require_success(reply: Reply) -> Reply:
     """Return the answer if the request succeeded, otherwise raise its error."""
     if 200 <= reply.status < 300:
         return reply
-    code, reason = _problem(reply)
+    reason = _explain_refusal(reply)
     if reply.status == 429 or reply.status >= 500:
         raise ApiUnavailable(f"the API is temporarily unavailable ({reply.status}: {reason})")
-    raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=code)
+    raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=reply.read_problem()[0])
 
 
-def _read_stage(reply: Answer) -> Stage | None:
+def _read_stage(reply: Reply) -> Stage | None:
     """Return the settings of a staged roll-out from an answer's headers, or None if the roll-out is not staged."""
     if reply.headers.get("x-staged") != "yes":
         return None
     compared = reply.headers.get("x-compared-version", "")
-    return Stage(_read_seconds(reply, "x-share-seconds", 0), int(compared) if compared.isdecimal() else None)
+    return Stage(reply.read_seconds("x-share-seconds", 0), int(compared) if compared.isdecimal() else None)
 
 
-def _read_seconds(reply: Answer, header: str, default: float) -> float:
-    """Return a header's whole number of seconds, or `default` if the header is missing or has anything else."""
-    text = reply.headers.get(header, "")
-    return float(text) if text.isdecimal() else default
-
-
-def _was_used(reply: Answer) -> bool:
+def _was_used(reply: Reply) -> bool:
     """Return whether the request's token has changed something before."""
-    return reply.status == CONFLICT and _problem(reply)[0] == TOKEN_USED
+    return reply.status == CONFLICT and reply.read_problem()[0] == TOKEN_USED
 
 
-def _problem(reply: Answer) -> tuple[str, str]:
-    """Return the code and message of an error's body.
-
-    The code is empty for API Gateway's own errors, and for any body that is not an error.
-    """
-    try:
-        problem: Any = json.loads(reply.body)
-        if "error" in problem:
-            code = str(problem["error"]["code"])
-            return code, explain_outdated_deployment(code, reply.headers) or str(problem["error"]["message"])
-        return "", str(problem["message"])
-    except ValueError, LookupError, TypeError:
-        return "", "no reason given"
+def _explain_refusal(reply: Reply) -> str:
+    """Return the reason for an error status: the API's message, unless the deployment is behind this client."""
+    code, message = reply.read_problem()
+    return explain_outdated_deployment(code, reply.headers) or message

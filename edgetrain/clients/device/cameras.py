@@ -22,10 +22,10 @@ from typing import Final
 from edgetrain.clients.device import video
 from edgetrain.clients.device.feeds import next_piece
 from edgetrain.clients.device.frames import Frames
-from edgetrain.clients.device.http import READ_SECONDS
 from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
 from edgetrain.clients.device.refusals import Refusal
 from edgetrain.clients.device.threads import WatchedThreads
+from edgetrain.common.http import READ_SECONDS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid
 from edgetrain.inputs.images.examples import TrustedImage

@@ -13,7 +13,7 @@ from urllib.parse import unquote, unquote_to_bytes, urljoin, urlsplit
 
 import urllib3
 
-from edgetrain.clients.device.http import CONNECT_SECONDS
+from edgetrain.common.http import CONNECT_SECONDS
 from edgetrain.common.proxies import proxy_for
 from edgetrain.errors import ApiUnavailable, UsageError
 

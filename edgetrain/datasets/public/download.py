@@ -12,24 +12,17 @@ import zlib
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from http import HTTPStatus
-from http.client import HTTPException
 from pathlib import Path
 from typing import BinaryIO, Final
-from urllib.error import HTTPError
-from urllib.request import Request
 
 from edgetrain.common.archives import unpack
 from edgetrain.common.locks import locked
-from edgetrain.common.proxies import urlopen
 from edgetrain.common.user_cache import writable_folder
 from edgetrain.common.whole_files import create_folder
 from edgetrain.datasets.public.catalogue import PublicDataset, without_network
 from edgetrain.datasets.public.files import PublicFiles
-from edgetrain.errors import DatasetUnavailable
+from edgetrain.errors import ApiUnavailable, DatasetUnavailable
 
-#: Seconds to wait for a connection, and for each piece.
-TIMEOUT: Final = 10
-PIECE: Final = 65_536
 KILOBYTE: Final = 1000
 #: An archive, packed or unpacked, may have this many times the expected size.
 SLACK: Final = 4
@@ -112,9 +105,14 @@ def _complete(dataset: PublicFiles, file: Path, counting: Counting) -> None:
 
 def _fetch(dataset: PublicDataset | PublicFiles, url: str, body: BinaryIO, progress: Progress) -> None:
     """Append to `body` what it lacks of an address's content."""
-    rest = {"Range": f"bytes={body.tell()}-"} if body.tell() else {}
+    from edgetrain.common.http import PIECE_BYTES, Connections  # slow to import, and the cache usually has the files
+
     try:
-        with urlopen(Request(url, headers=rest), TIMEOUT) as response:  # noqa: S310 (the URL is a constant)
+        with Connections().download(url, body.tell(), follows_redirects=True) as response:
+            if body.tell() and response.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
+                return  # nothing is lacking
+            if response.status not in (HTTPStatus.OK, HTTPStatus.PARTIAL_CONTENT):
+                raise _unavailable(dataset, f"cannot be downloaded ({response.reason or response.status})")
             # The server sends the whole file, so what was there is discarded.
             if response.status != HTTPStatus.PARTIAL_CONTENT:
                 body.seek(0)
@@ -123,23 +121,17 @@ def _fetch(dataset: PublicDataset | PublicFiles, url: str, body: BinaryIO, progr
                 wanted = body.tell()
                 body.truncate(0)  # so that the next download needs no range
                 raise _unavailable(dataset, f"cannot be downloaded (asked for bytes from {wanted}, and got {sent})")
-            length = response.headers.get("Content-Length")
-            end = None if length is None else body.tell() + int(length)
-            while piece := response.read(PIECE):
+            end = None if response.length_remaining is None else body.tell() + response.length_remaining
+            # The checksums are those of the packed files, so nothing is unpacked on the way.
+            for piece in response.stream(PIECE_BYTES, decode_content=False):
                 body.write(piece)
                 done = body.tell() // KILOBYTE
                 if done > SLACK * dataset.kilobytes:
                     body.truncate(0)
                     raise _unavailable(dataset, f"is much larger than the expected {dataset.kilobytes:,} kB")
                 progress(done, max(done, dataset.kilobytes if end is None else end // KILOBYTE))
-    except (OSError, HTTPException, ValueError) as error:
-        if rest and isinstance(error, HTTPError) and error.code == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
-            return  # nothing is lacking
-        raise _unavailable(dataset, f"cannot be downloaded ({getattr(error, 'reason', error)})") from error
-    if end is not None and body.tell() < end:
-        raise _unavailable(
-            dataset, f"cannot be downloaded (the connection ended after {body.tell():,} of {end:,} bytes)"
-        )
+    except ApiUnavailable as error:
+        raise _unavailable(dataset, f"cannot be downloaded, because {error}") from error
 
 
 def _unpack(dataset: PublicDataset, body: bytes, folder: Path) -> None:

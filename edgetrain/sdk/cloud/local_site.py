@@ -17,6 +17,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from cheroot.wsgi import Server
 
 from edgetrain import limits
+from edgetrain.common.http import Reply
 from edgetrain.deployment.web_headers import (
     CUSTOM_HEADERS,
     build_content_security_policy,
@@ -26,7 +27,7 @@ from edgetrain.deployment.web_headers import (
 from edgetrain.errors import EdgetrainError, ObjectNotFound, PortInUse, UsageError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
-from edgetrain.sdk.detection.api_client import Reply, Send, http_send
+from edgetrain.sdk.detection.api_client import Send, http_send
 from edgetrain.server.setup.web_site import API_URL, INDEX, WebFile
 from edgetrain.server.state.fleet.sites import region_of
 from edgetrain.storage.base import ObjectStore

@@ -10,14 +10,13 @@ than one request may take, so the client retries for a limited time (`ColdStart`
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 from urllib.parse import quote, urlencode
 
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
-from edgetrain import limits
 from edgetrain.common.cold_start import ColdStart
-from edgetrain.common.proxies import pools
+from edgetrain.common.http import Connections, Reply
 from edgetrain.common.reporter import SILENT
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
@@ -25,23 +24,11 @@ from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from edgetrain.server.state.central.endpoints import SOON
 from edgetrain.server.state.central.promotions import STARTING
 
-CONNECT_SECONDS: Final = 5
-#: Slightly more than the time-out of API Gateway.
-READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
 #: How much of an unexpected response an error message quotes.
 SHOWN_CHARACTERS: Final = 200
 #: These validate the detections and the notes in a response.
 ROWS: Final = TypeAdapter(list[tuple[int, float, float, float, float, float]])
 NOTES: Final = TypeAdapter(tuple[str, ...])
-
-
-@dataclass(frozen=True)
-class Reply:
-    """An HTTP response. Header names are in lower case."""
-
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
 
 
 class _Labels(BaseModel):
@@ -128,14 +115,13 @@ class DetectionApi:
             # `STARTING` has the error codes of an endpoint that is starting or busy, and a time-out of the gateway
             # (504) counts as one, too. `pause` waits for Retry-After or else `SOON` seconds, or returns False if the
             # time for retries is over.
-            is_starting = reply.status == 504 or read_problem(reply.body)[0] in STARTING
-            after = reply.headers.get("retry-after", "")
-            if not (is_starting and cold_start.pause(int(after) if after.isdecimal() else SOON)):
+            is_starting = reply.status == 504 or reply.read_problem()[0] in STARTING
+            if not (is_starting and cold_start.pause(reply.read_seconds("retry-after", SOON))):
                 raise self._problem(reply)
 
     def _problem(self, reply: Reply) -> ApiRefused | ApiUnavailable:
         """Return the error for a failed request: `ApiUnavailable` if a later retry may work, otherwise `ApiRefused`."""
-        _, reason = read_problem(reply.body)
+        _, reason = reply.read_problem()
         if reply.status == 401:
             return ApiRefused(
                 "the API rejects the token (401): it has expired, or belongs to another deployment; "
@@ -158,26 +144,6 @@ class DetectionApi:
         return ApiRefused(f"{self.url} is not an Edgetrain API: it returned {shown!r}")
 
 
-def read_problem(body: bytes) -> tuple[str, str]:
-    """Return the code and the message of an error. API Gateway's own errors have an empty code."""
-    try:
-        document: Any = json.loads(body)
-    except ValueError:
-        document = None
-    # Edgetrain's errors are `{"error": {"code": ..., "message": ...}}`, and API Gateway's are `{"message": ...}`.
-    if isinstance(document, dict):
-        error = document.get("error")
-        if isinstance(error, dict):
-            code = str(error.get("code", ""))
-            message = error.get("message")
-        else:
-            code = ""
-            message = document.get("message")
-        if isinstance(message, str) and message:
-            return code, message
-    return "", "no reason given"
-
-
 def _parse_detection(row: tuple[int, float, float, float, float, float], labels: tuple[str, ...]) -> DetectedDocument:
     index, score, xmin, ymin, xmax, ymax = row
     label = labels[index] if 0 <= index < len(labels) else f"class {index}"
@@ -192,19 +158,4 @@ def http_send() -> Send:
 
     It does not follow redirects, which could leak the token.
     """
-    import urllib3
-
-    timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)
-    # `pool_to(url)` returns the connection pool for a URL, which uses a proxy if one applies.
-    pool_to = pools(timeout=timeout, retries=False)
-
-    def send(method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
-        try:
-            answer = pool_to(url).request(method, url, headers=dict(headers), body=body, redirect=False)
-        except urllib3.exceptions.ReadTimeoutError as error:
-            raise ApiUnavailable(f"{url} did not answer within {READ_SECONDS} s: try again later") from error
-        except urllib3.exceptions.HTTPError as error:
-            raise ApiUnavailable(f"{url} does not respond: check the cloud with `edgetrain status`") from error
-        return Reply(answer.status, {name.lower(): value for name, value in answer.headers.items()}, answer.data)
-
-    return send
+    return Connections(remedy="check the cloud with `edgetrain status`").request

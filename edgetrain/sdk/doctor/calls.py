@@ -13,16 +13,16 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from email.utils import parsedate_to_datetime
-from typing import Any, Final
+from typing import Any
 from urllib.parse import urlencode
 
 from pydantic import TypeAdapter, ValidationError
 
-from edgetrain.sdk.detection.api_client import Reply, Send, read_problem
+from edgetrain.common.http import Reply
+from edgetrain.sdk.detection.api_client import Send
 from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.state.central.promotions import STARTING
 
-#: The API's error codes while a SageMaker endpoint starts.
-STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: API Gateway's own statuses: while its authoriser does not yet know a new app client of Cognito, which has got the
 #: token; and while a route or a function is throttled.
 UNKNOWN_CLIENT = 401
@@ -100,7 +100,7 @@ class Caller:
             attempts = attempts + 1
             reply = self.send(method, url, headers, None if body is None else json.dumps(body).encode())
             ended = time.monotonic()
-            code, message = read_problem(reply.body)
+            code, message = reply.read_problem()
             # Only the API's own errors have a code. Without one, the reply is a success or comes from API Gateway.
             is_temporary = code in STARTING if code else reply.status in (UNKNOWN_CLIENT, *THROTTLED)
             if not (is_temporary and self.pause()):

@@ -5,22 +5,17 @@ secret. It gets a token by OAuth's client credentials grant, and its *scopes* sa
 the Python API calls `fetch_token`, which looks the secret up with the operator's `Connection` to the cloud.
 """
 
-import json
-import urllib.error
-import urllib.request
 from base64 import b64encode
-from typing import Any, Final
-from urllib.parse import urlencode
+from typing import Final
 
-from edgetrain.common.proxies import urlopen
-from edgetrain.errors import SignInFailed, SignInUnavailable
+from edgetrain.common.http import Connections
+from edgetrain.errors import ApiUnavailable, SignInFailed, SignInUnavailable
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.users.accounts import require_machine
 from edgetrain.sdk.users.sign_in import Machine, connect_sign_in
 
-#: The path of Cognito's token endpoint below the sign-in URL, and the timeout of a request to it.
+#: The path of Cognito's token endpoint below the sign-in URL.
 ENDPOINT: Final = "/oauth2/token"
-SECONDS: Final = 10
 
 
 def fetch_token(connection: Connection, name: str) -> str:
@@ -46,35 +41,21 @@ def ask_for_token(url: str, machine: Machine) -> str:
         SignInUnavailable: the endpoint does not respond.
     """
     credentials = b64encode(f"{machine.client_id}:{machine.secret}".encode()).decode()
-    request = urllib.request.Request(  # noqa: S310 - the URL is an output of the application's stack
-        f"{url}{ENDPOINT}",
-        data=urlencode({"grant_type": "client_credentials"}).encode(),
-        headers={
-            "Authorization": f"Basic {credentials}",
-            "Content-Type": "application/x-www-form-urlencoded",
-        },
-    )
+    headers = {"Authorization": f"Basic {credentials}", "Content-Type": "application/x-www-form-urlencoded"}
     try:
-        with urlopen(request, timeout=SECONDS) as reply:
-            answer = _document(reply.read())
-    except urllib.error.HTTPError as error:
-        reason = _document(error.read()).get("error", f"status {error.code}")
-        # A server's error or throttling may pass. Any other status means that the request itself is wrong.
-        if error.code >= 500 or error.code == 429:
-            raise SignInUnavailable(f"{url}{ENDPOINT} returned {reason}: try again") from error
-        raise SignInFailed(f"{url}{ENDPOINT} rejected the request of {machine.name} for a token: {reason}") from error
-    except OSError as error:  # URLError, a refused connection, a time-out
-        raise SignInUnavailable(f"{url}{ENDPOINT} does not respond: {getattr(error, 'reason', error)}") from error
+        reply = Connections(remedy="try again").request(
+            "POST", f"{url}{ENDPOINT}", headers, b"grant_type=client_credentials"
+        )
+    except ApiUnavailable as error:
+        raise SignInUnavailable(f"{machine.name} gets no token, because {error}") from error
+    answer = reply.read_object()
+    reason = answer.get("error", f"status {reply.status}")
+    # A server's error or throttling may pass. Any other status means that the request itself is wrong.
+    if reply.status >= 500 or reply.status == 429:
+        raise SignInUnavailable(f"{url}{ENDPOINT} returned {reason}: try again")
+    if reply.status != 200:
+        raise SignInFailed(f"{url}{ENDPOINT} rejected the request of {machine.name} for a token: {reason}")
     token = answer.get("access_token")
     if not isinstance(token, str) or not token:
         raise SignInFailed(f"{url}{ENDPOINT} returned no token for {machine.name}")
     return token
-
-
-def _document(body: bytes) -> dict[str, Any]:
-    """Return the JSON object in a response's body, or an empty one if the body is anything else."""
-    try:
-        answer = json.loads(body)
-    except ValueError:
-        return {}
-    return answer if isinstance(answer, dict) else {}

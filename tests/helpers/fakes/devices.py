@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 
 from edgetrain import keys
-from edgetrain.clients.device.http import Answer
+from edgetrain.common.http import Reply
 from edgetrain.common.p256 import new_key
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import DetectorSpec, GoldenTest, Manifest, TaskSpec
@@ -243,7 +243,7 @@ class Deployment:
 
     # --- the network
 
-    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
         self._check_network()
         path = url.removeprefix(API)
         self.asked.append(f"{method} {path}")
@@ -259,11 +259,11 @@ class Deployment:
             asked = {"identitySource": [headers["Authorization"]], "routeKey": event["routeKey"]}
             result = self._authorise(asked, FakeContext())
             if not result["isAuthorized"]:
-                return Answer(403, date, b'{"message":"Forbidden"}')
+                return Reply(403, date, b'{"message":"Forbidden"}')
             event["requestContext"] = {"authorizer": {"lambda": result["context"]}}
         done = self.play(event)
         fields = {name.lower(): value for name, value in done["headers"].items()}
-        return Answer(done["statusCode"], fields | date, done.get("body", "").encode())
+        return Reply(done["statusCode"], fields | date, done.get("body", "").encode())
 
     def play(self, event: dict[str, Any]) -> dict[str, Any]:
         """Pass an event of API Gateway to the route's function, and return the response."""

@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, urlsplit
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.clients.device.http import Answer
+from edgetrain.common.http import Reply
 from edgetrain.contracts import (
     EvaluationAnswer,
     Heartbeat,
@@ -33,9 +33,9 @@ UPLOAD = Upload(
 )
 
 
-def refusal(status: int, code: str, message: str = "because") -> Answer:
+def refusal(status: int, code: str, message: str = "because") -> Reply:
     """Return an error response of the API."""
-    return Answer(status, {}, f'{{"error": {{"code": "{code}", "message": "{message}"}}}}'.encode())
+    return Reply(status, {}, f'{{"error": {{"code": "{code}", "message": "{message}"}}}}'.encode())
 
 
 @dataclass
@@ -54,7 +54,7 @@ class OpenDeployment(Deployment):
     #: Method and last part of the path -> what happens instead of the response,
     #: for one request after the other (None: nothing).
     #: With `lost`, the request is processed first.
-    faults: dict[str, list[Answer | Exception | None]] = field(default_factory=dict)
+    faults: dict[str, list[Reply | Exception | None]] = field(default_factory=dict)
     lost: dict[str, list[Exception | None]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -96,7 +96,7 @@ class OpenDeployment(Deployment):
 
     # --- the network
 
-    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
         parts = urlsplit(url)
         if not parts.path.startswith(("/api/device/tasks", "/api/device/rounds", "/update")):
             return super().request(method, url, headers, body)
@@ -120,32 +120,32 @@ class OpenDeployment(Deployment):
         self.asked.append(digest)
         yield self.instead.get(digest, self.files[digest])[start:]
 
-    def _answer(self, name: str, query: dict[str, str], headers: Mapping[str, str], body: bytes) -> Answer:
+    def _answer(self, name: str, query: dict[str, str], headers: Mapping[str, str], body: bytes) -> Reply:
         if name == "PUT update":
             assert headers == UPLOAD.headers
             if self.stored is not None:
-                return Answer(412, {}, b"")
+                return Reply(412, {}, b"")
             self.stored = body
-            return Answer(200, {}, b"")
+            return Reply(200, {}, b"")
         if not self._is_accepted(headers["Authorization"], name):
-            return Answer(403, {}, b'{"message":"Forbidden"}')
+            return Reply(403, {}, b'{"message":"Forbidden"}')
         if name == "GET next":
             self.queries.append(query)
             is_counted = self.stored is not None and self.stored in self.counted
-            return Answer(204, self.idle, b"") if self.ticket is None or is_counted else _json(self.ticket)
+            return Reply(204, self.idle, b"") if self.ticket is None or is_counted else _json(self.ticket)
         assert self.ticket is not None
         if name == "POST heartbeat":
             beat = Heartbeat.model_validate_json(body)
             assert beat.ticket == self.ticket.ticket
             self.handed_back += beat.has_stopped
-            return Answer(200, {}, b'{"seconds": 10}')
+            return Reply(200, {}, b'{"seconds": 10}')
         if name == "POST evaluation":
             self.evaluations.append(EvaluationAnswer.model_validate_json(body))
             self.ticket = None
-            return Answer(204, {}, b"")
+            return Reply(204, {}, b"")
         return self._take(UpdateOffer.model_validate_json(body))
 
-    def _take(self, offer: UpdateOffer) -> Answer:
+    def _take(self, offer: UpdateOffer) -> Reply:
         assert self.ticket is not None
         assert offer.ticket == self.ticket.ticket
         self.offers.append(offer)
@@ -168,8 +168,8 @@ def _next(queue: list[Any] | None) -> Any:
     return queue.pop(0) if queue else None
 
 
-def _json(document: Ticket | UpdateReply) -> Answer:
-    return Answer(200, {}, document.model_dump_json().encode())
+def _json(document: Ticket | UpdateReply) -> Reply:
+    return Reply(200, {}, document.model_dump_json().encode())
 
 
 def spec_of(**changes: Any) -> bytes:

@@ -2,15 +2,16 @@
 and an API Gateway whose updates can be observed and disturbed.
 """
 
-from collections.abc import Callable
+import io
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
-from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
 from edgetrain.common.accounts import TEMPORARY_PASSWORD_DAYS
+from edgetrain.common.http import Reply
 from edgetrain.common.invitation_mail import SUBJECT, TEMPLATE
 from edgetrain.contracts.scopes import SCOPES
 from edgetrain.sdk.users.sign_in import SignIn
@@ -57,24 +58,6 @@ class FakeGateway:
         if self.meanwhile:
             self.meanwhile.pop(0)(self)
         return {}
-
-
-class _Read:
-    """The response of urllib."""
-
-    def __init__(self, status: int, body: bytes) -> None:
-        self.status = status
-        self._body = body
-
-    def read(self) -> bytes:
-        return self._body
-
-    def close(self) -> None: ...
-
-    def __enter__(self) -> "_Read":
-        return self
-
-    def __exit__(self, *_: object) -> None: ...
 
 
 class UserPoolCloud:
@@ -137,24 +120,18 @@ class UserPoolCloud:
             pause=lambda _seconds: None,
         )
 
-    def urlopen(self, request: Any, timeout: float) -> _Read:
-        """Replaces `edgetrain.common.proxies.urlopen` with calls to the front."""
-        import io
-
-        assert timeout > 0
-        parts = urlsplit(request.full_url)
-        headers = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in request.header_items()}
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes) -> Reply:
+        """Replace `edgetrain.common.http.Connections.request` by a call of the front."""
+        parts = urlsplit(url)
+        named = {f"HTTP_{name.upper().replace('-', '_')}": value for name, value in headers.items()}
         environ: Environ = {
-            "REQUEST_METHOD": request.get_method(),
+            "REQUEST_METHOD": method,
             "PATH_INFO": parts.path,
             "QUERY_STRING": parts.query,
-            "CONTENT_LENGTH": str(len(request.data)),
-            "CONTENT_TYPE": headers.pop("HTTP_CONTENT_TYPE"),
-            "wsgi.input": io.BytesIO(request.data),
-            **headers,
+            "CONTENT_LENGTH": str(len(body)),
+            "CONTENT_TYPE": named.pop("HTTP_CONTENT_TYPE"),
+            "wsgi.input": io.BytesIO(body),
+            **named,
         }
         reply = call(self.front, environ)
-        read = _Read(reply.status, b"".join(reply.body))
-        if reply.status >= 400:
-            raise HTTPError(request.full_url, reply.status, "", None, io.BytesIO(read.read()))  # type: ignore[arg-type]
-        return read
+        return Reply(reply.status, {}, b"".join(reply.body))

@@ -17,12 +17,12 @@ from botocore.exceptions import ClientError
 from sklearn.metrics import accuracy_score, log_loss
 
 from edgetrain import keys
-from edgetrain.clients.device.http import Answer
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.clients.site.courier import Courier
 from edgetrain.clients.site.places import in_folders
 from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.clients.site.worker import Worker
+from edgetrain.common.http import Reply
 from edgetrain.contracts import (
     AuditRecord,
     InviteDevicesRequest,
@@ -258,24 +258,24 @@ class Operator(Federation):
 
     # --- the network
 
-    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Reply:
         self.heard.append((url, body or b""))
         parts = urlsplit(url)
         if parts.hostname == "put":
-            return Answer(200 if self.stores.runs.put_once(parts.path[1:], body or b"").created else 412, {}, b"")
+            return Reply(200 if self.stores.runs.put_once(parts.path[1:], body or b"").created else 412, {}, b"")
         path = parts.path.removeprefix("/api")
         event = {"routeKey": f"{method} {path}", "rawQueryString": parts.query, "body": (body or b"").decode()}
         event["headers"] = dict(headers)
         if path != "/device/enrolment":
             result = self._authorise({"identitySource": [headers["Authorization"]]}, FakeContext())
             if not result["isAuthorized"]:
-                return Answer(403, {}, b'{"message":"Forbidden"}')
+                return Reply(403, {}, b'{"message":"Forbidden"}')
             event["requestContext"] = {"authorizer": {"lambda": result["context"]}}
         done = self._routes[event["routeKey"]](event, FakeContext())
         if (end := path.rpartition("/")[2]) in self.lost:
             self.lost.remove(end)
             raise ApiUnavailable("the response was lost")
-        return Answer(
+        return Reply(
             done["statusCode"],
             {name.lower(): value for name, value in done["headers"].items()},
             done.get("body", "").encode(),

@@ -8,9 +8,9 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import numpy as np
 import pytest
 
+from edgetrain.common import http
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
-from edgetrain.sdk.detection import api_client as detecting
 from edgetrain.sdk.detection.api_client import DetectionApi, http_send
 
 IMAGE = DecodedImage(np.zeros((2, 2, 3), np.uint8), "image/jpeg")
@@ -82,7 +82,7 @@ def test_there_is_no_answer():
 
 
 def test_an_answer_that_does_not_come(monkeypatch):
-    monkeypatch.setattr(detecting, "READ_SECONDS", 0.2)
+    monkeypatch.setattr(http, "READ_SECONDS", 0.2)
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         silent.listen()

@@ -80,7 +80,7 @@ def test_only_a_damaged_file_is_downloaded_again(origin):
 def test_an_interrupted_download_continues(origin, has_ranges):
     origin.cut = THIRD
     origin.has_ranges = has_ranges
-    with pytest.raises(DatasetUnavailable, match="the connection ended after 1,000 of"):
+    with pytest.raises(DatasetUnavailable, match=r"download from 127.0.0.1 ended after 1,000 bytes"):
         load()
     origin.cut = None
     load()
@@ -89,7 +89,7 @@ def test_an_interrupted_download_continues(origin, has_ranges):
 
 def test_another_range_is_refused_and_the_next_download_starts_again(origin):
     origin.cut = THIRD
-    with pytest.raises(DatasetUnavailable, match="the connection ended"):
+    with pytest.raises(DatasetUnavailable, match="ended after"):
         load()
     origin.cut = None
     origin.shift = -8

@@ -12,9 +12,9 @@ from edgetrain.cli.browser import _film
 from edgetrain.cli.demos import photographs
 from edgetrain.cli.demos import see as demo_see
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS
+from edgetrain.common.http import Reply
 from edgetrain.common.installation import install_command
 from edgetrain.errors import DeploymentFailed
-from edgetrain.sdk.detection.api_client import Reply
 from edgetrain.sdk.models.first_detectors import CocoOutcome
 
 LABELS = ["Person", "Cat", "Coffee cup", "Coffee cup", "spoon"]

@@ -33,7 +33,7 @@ def deployed(pools, gateway, process, monkeypatch, tmp_path):
     made = pools.sign_in(gateway)
     monkeypatch.setattr(client_sign_in, "connect_sign_in", lambda _connection: made)
     monkeypatch.setattr(tokens, "connect_sign_in", lambda _connection: made)
-    monkeypatch.setattr(tokens, "urlopen", pools.urlopen)
+    monkeypatch.setattr(tokens.Connections, "request", pools.request)
     return made
 
 

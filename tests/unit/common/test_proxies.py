@@ -1,12 +1,10 @@
 """Requests to the internet use the environment's proxy, and requests to an embedded cloud do not."""
 
-from typing import Any
-from urllib.request import Request
-
 import pytest
 import urllib3
 
 from edgetrain.common import proxies
+from edgetrain.common.http import Connections
 from localcloud.proxies import reached_directly
 
 API = "https://abc.execute-api.eu-west-1.amazonaws.com/detections"
@@ -30,13 +28,13 @@ def _company(monkeypatch: pytest.MonkeyPatch) -> None:
 )
 def test_what_is_near_is_asked_directly(near: str) -> None:
     assert proxies.proxy_for(near) is None
-    assert type(proxies.pools()(near)) is urllib3.PoolManager
+    assert type(Connections()._choose_pool(near)) is urllib3.PoolManager
 
 
 def test_aws_is_asked_by_the_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     assert proxies.proxy_for("http://example.org") == "http://proxy.example:3128"
     assert proxies.proxy_for(API) == "http://proxy.example:3129"
-    pool = proxies.pools(retries=False)
+    pool = Connections()._choose_pool
     chosen = pool(API)
     assert isinstance(chosen, urllib3.ProxyManager)
     assert (chosen.proxy.host, chosen.proxy.port, chosen.proxy_headers) == ("proxy.example", 3129, {})
@@ -47,28 +45,9 @@ def test_aws_is_asked_by_the_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_proxy_may_want_a_name_and_a_password(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("https_proxy", "http://ada:p%40ss@proxy.example:3129")
-    chosen = proxies.pools()(API)
+    chosen = Connections()._choose_pool(API)
     assert isinstance(chosen, urllib3.ProxyManager)
     assert chosen.proxy_headers == urllib3.make_headers(proxy_basic_auth="ada:p@ss")
-
-
-@pytest.mark.parametrize(("url", "asked"), [("http://127.0.0.1:4566/oauth2/token", {}), (API, None)])
-def test_a_token_is_asked_for_in_the_same_way(
-    url: str, asked: dict[str, str] | None, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    handlers: list[Any] = []
-
-    class Opener:
-        def open(self, request: Request, timeout: float) -> tuple[str, float]:
-            return request.full_url, timeout
-
-    def build_opener(*given: Any) -> Opener:
-        handlers.extend(given)
-        return Opener()
-
-    monkeypatch.setattr(proxies, "build_opener", build_opener)
-    assert proxies.urlopen(Request(url), 7) == (url, 7)  # noqa: S310 (nothing is opened)
-    assert [handler.proxies for handler in handlers] == ([] if asked is None else [asked])
 
 
 @pytest.mark.parametrize(

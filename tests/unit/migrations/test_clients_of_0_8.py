@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
-from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.identity import read_identity
+from edgetrain.common.http import Reply
 from edgetrain.contracts import Invitation, Rollout, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.federated.learners.registry import add_learner
@@ -52,7 +52,7 @@ def roll_out(cloud, version: int, spec: TaskSpec) -> None:
     cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
 
 
-def read_message(answer: Answer) -> tuple[int, str]:
+def read_message(answer: Reply) -> tuple[int, str]:
     return answer.status, json.loads(answer.body)["error"]["message"]
 
 
@@ -109,7 +109,7 @@ def test_a_stored_linear_task_stays_trainable_with_example_privacy():
 @pytest.mark.parametrize("headers", [{}, {"x-edgetrain": "0.8.0"}])
 def test_a_device_that_was_upgraded_before_its_deployment_says_so(cloud, device, monkeypatch, headers):
     assert device.model("objects", "").refusal.startswith("no version of task objects")
-    refusal = Answer(404, headers, b'{"error":{"code":"not_rolled_out","message":"upgrade this device"}}')
+    refusal = Reply(404, headers, b'{"error":{"code":"not_rolled_out","message":"upgrade this device"}}')
     monkeypatch.setattr(cloud, "request", lambda *_: refusal)
     assert device.model("objects", "").refusal.endswith("its operator has to upgrade it first")
 

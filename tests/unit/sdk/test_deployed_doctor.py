@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from edgetrain.common.http import Reply
 from edgetrain.sdk.cloud.logs import DeployedFunction
 from edgetrain.sdk.cloud.outputs import ALWAYS
-from edgetrain.sdk.detection.api_client import Reply
 from edgetrain.sdk.doctor import diagnosis, examination
 from edgetrain.sdk.doctor.calls import Answer, Caller, CallFailed
 from edgetrain.sdk.doctor.checks import ConsoleChecks, list_reading_routes

@@ -2,8 +2,8 @@
 
 import pytest
 
+from edgetrain.common.http import Reply
 from edgetrain.errors import ApiRefused, ApiUnavailable
-from edgetrain.sdk.detection.api_client import read_problem
 from tests.helpers.fakes.detections import FakeApi
 
 ROWS = [[1, 0.9, 0.1, 0.2, 0.3, 0.4], [7, 0.5, 0.0, 0.0, 1.0, 1.0]]
@@ -81,4 +81,4 @@ def test_invalid_labels():
 
 @pytest.mark.parametrize("body", [b"", b"[1]", b'{"error": "text"}', b'{"message": 5}'])
 def test_no_reason(body):
-    assert read_problem(body)[1] == "no reason given"
+    assert Reply(400, {}, body).read_problem()[1] == "no reason given"

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.common.http import Reply
 from edgetrain.errors import ApiUnavailable
 from edgetrain.sdk.cloud.local_site import LocalSite
 from edgetrain.sdk.cloud.outputs import Outputs
-from edgetrain.sdk.detection.api_client import Reply
 
 OUTPUTS = Outputs(
     *("data", "runs", "models", "table", "arn:aws:states:eu-west-1:1:stateMachine:m"),

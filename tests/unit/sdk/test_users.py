@@ -1,9 +1,9 @@
 """Create, list, admit and remove users and machine users, without partial results."""
 
 import re
-import urllib.error
 
 import pytest
+import urllib3
 from botocore.exceptions import ClientError
 from joserfc import jwt
 
@@ -241,7 +241,7 @@ def test_of_two_users_with_one_name_none_is_removed(sign_in):
 
 @pytest.fixture
 def online(pools, monkeypatch):
-    monkeypatch.setattr(tokens, "urlopen", pools.urlopen)
+    monkeypatch.setattr(tokens.Connections, "request", pools.request)
 
 
 def test_a_token_is_the_machines(sign_in, online):
@@ -272,18 +272,14 @@ def test_a_machine_without_scopes_learns_the_reason(sign_in, online):
 
 
 def answer(status: int, body: bytes):
-    import io
-
-    def urlopen(request, timeout):
+    def request(_pool, _method, url, **_settings):
         if status == 0:
-            raise urllib.error.URLError(ConnectionRefusedError(111, "Connection refused"))
+            raise urllib3.exceptions.NewConnectionError(None, "Connection refused")
         if status == 1:
-            raise TimeoutError("timed out")
-        if status >= 400:
-            raise urllib.error.HTTPError(request.full_url, status, "", None, io.BytesIO(body))
-        return io.BytesIO(body)
+            raise urllib3.exceptions.ReadTimeoutError(None, url, "timed out")
+        return urllib3.HTTPResponse(body, status=status)
 
-    return urlopen
+    return request
 
 
 @pytest.mark.parametrize(
@@ -295,6 +291,7 @@ def answer(status: int, body: bytes):
         (429, b"{}", SignInUnavailable),
         (400, b'{"error": "invalid_client"}', SignInFailed),
         (404, b"[]", SignInFailed),
+        (302, b'{"access_token": "not asked for"}', SignInFailed),
         (200, b"not json", SignInFailed),
         (200, b'{"access_token": ""}', SignInFailed),
         (200, b'{"access_token": 7}', SignInFailed),
@@ -303,7 +300,7 @@ def answer(status: int, body: bytes):
 def test_an_endpoint_that_gives_no_token(sign_in, monkeypatch, status, body, kind):
     users.add_machine(sign_in, "scanner", ("detect",))
     machine = users.require_machine(sign_in, "scanner")
-    monkeypatch.setattr(tokens, "urlopen", answer(status, body))
+    monkeypatch.setattr(urllib3.PoolManager, "request", answer(status, body))
     with pytest.raises(kind) as caught:
         tokens.ask_for_token(sign_in.url, machine)
     assert machine.secret not in str(caught.value)

@@ -11,7 +11,6 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
-from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.shadow import Shadow
 from edgetrain.clients.device.sharing import Sharing
@@ -19,6 +18,7 @@ from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.clients.shared import layout
+from edgetrain.common.http import Reply
 from edgetrain.contracts import DeviceReport
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import Counts, Histogram, Reference
@@ -110,7 +110,7 @@ def pump(machine, monkeypatch):
 
 
 def stage(answer, _):
-    return Answer(answer.status, {**answer.headers, "x-staged": "yes"}, answer.body)
+    return Reply(answer.status, {**answer.headers, "x-staged": "yes"}, answer.body)
 
 
 def test_psi_for_bar_is_told_to_the_owner_and_changes_nothing_that_leaves(pump):
@@ -218,7 +218,7 @@ def test_after_a_lost_reply_and_a_crash_the_same_part_is_repeated(pump):
 
 
 def test_a_rejected_part_blocks_no_report(pump):
-    pump.start().reply = lambda answer, body: Answer(413, {}, b"") if b'"counts"' in body else answer
+    pump.start().reply = lambda answer, body: Reply(413, {}, b"") if b'"counts"' in body else answer
     pump.measure(500)
     pump.end_day()
     assert (len(pump.parts), pump.count_messages("rejected counts"), pump.reports[-1].answered) == (1, 1, 500)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.clients.device.http import Answer
+from edgetrain.common.http import Reply
 from edgetrain.contracts import SiteDeclaration
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import ApiRefused, InvalidRunInput
@@ -12,7 +12,7 @@ from tests.helpers.rounds.federation import put_program
 from tests.helpers.sites.operator import Operator
 
 ROUTE = "/device/site/declaration"
-UNKNOWN_FIELD = Answer(400, {}, b'{"error":{"code":"body_invalid","message":"a field is unknown"}}')
+UNKNOWN_FIELD = Reply(400, {}, b'{"error":{"code":"body_invalid","message":"a field is unknown"}}')
 
 
 def declarations(operator: Operator) -> int:

@@ -13,8 +13,8 @@ from jsonschema import Draft202012Validator
 
 from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
-from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.identity import Identity
+from edgetrain.common.http import Reply
 from edgetrain.common.p256 import PrivateKey, new_key, public_pem
 from edgetrain.contracts import DeviceReport, Enrolment, EnrolmentRow
 from edgetrain.deployment.handlers.route_entry import serve_authoriser
@@ -47,7 +47,7 @@ def cloud() -> Deployment:
     return Deployment()
 
 
-def enrol(cloud: Deployment, code: str, key: PrivateKey) -> Answer:
+def enrol(cloud: Deployment, code: str, key: PrivateKey) -> Reply:
     body = {"code": secret_of(code), "public_key": public_pem(key.public_key())}
     return cloud.request("POST", f"{API}/device/enrolment", {}, json.dumps(body).encode())
 
@@ -57,12 +57,12 @@ def enrolled(cloud: Deployment, name: str = "porch") -> tuple[Enrolment, Private
     return Enrolment.model_validate_json(enrol(cloud, cloud.code(name), key).body), key
 
 
-def ask(cloud: Deployment, method: str, path: str, token: str, body: object = None) -> Answer:
+def ask(cloud: Deployment, method: str, path: str, token: str, body: object = None) -> Reply:
     sent = None if body is None else json.dumps(body).encode()
     return cloud.request(method, API + path, {"Authorization": f"Bearer {token}"}, sent)
 
 
-def report(cloud: Deployment, who: tuple[Enrolment, PrivateKey], **changed: object) -> Answer:
+def report(cloud: Deployment, who: tuple[Enrolment, PrivateKey], **changed: object) -> Reply:
     token = new_token(who[1], who[0].device, who[0].audience, cloud.now)
     return ask(cloud, "POST", "/device/reports", token, REPORT | changed)
 
@@ -75,7 +75,7 @@ def start_fleet(cloud: Deployment, size: int, task: str = "objects") -> list[tup
     return fleet
 
 
-def code_of(answer: Answer) -> str:
+def code_of(answer: Reply) -> str:
     return json.loads(answer.body)["error"]["code"]
 
 
@@ -287,7 +287,7 @@ def test_a_renewed_order_keeps_the_selected_devices_and_their_failures(cloud: De
     assert cloud.devices.rollout("objects").ordered.sequence == START + 4, "no report moves the sequence"
 
 
-def model_for(cloud: Deployment, who: tuple[Enrolment, PrivateKey], etag: str = "") -> Answer:
+def model_for(cloud: Deployment, who: tuple[Enrolment, PrivateKey], etag: str = "") -> Reply:
     token = new_token(who[1], who[0].device, who[0].audience, cloud.now)
     headers = {"Authorization": f"Bearer {token}", "If-None-Match": etag}
     return cloud.request("GET", f"{API}/device/models/objects", headers, None)
