@@ -24,7 +24,7 @@ from edgetrain.cli.advice import completed
 from edgetrain.common.phases import on_standard_error
 from edgetrain.common.text.addresses import with_addresses
 from edgetrain.common.text.brevity import Detail
-from edgetrain.common.text.printable import printable, printable_json
+from edgetrain.common.text.printable import printable_json
 
 if TYPE_CHECKING:
     from pydantic import BaseModel
@@ -137,9 +137,7 @@ def counting(title: str) -> Iterator[Callable[[int, int], None]]:
         note(f"{title} ...")
         yield lambda _done, _total: None
         return
-    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
+    from edgetrain.common.progress_bars import draw_bar
 
-    words = TextColumn("{task.description}", markup=False)
-    with Progress(words, BarColumn(), MofNCompleteColumn(), console=console, transient=True) as bar:
-        task = bar.add_task(printable(title), total=None)
-        yield lambda done, total: bar.update(task, completed=done, total=total)
+    with draw_bar(title, console) as count:
+        yield count

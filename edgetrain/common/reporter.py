@@ -5,8 +5,8 @@ Long calls take an argument `progress`, which `choose_reporter` turns into a `Re
 """
 
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from functools import wraps
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -40,10 +40,9 @@ class Notes:
     def __init__(self, note: Callable[[str], None]) -> None:
         self.note = note
 
-    @contextmanager
-    def counting(self, title: str) -> Iterator[Counter]:  # noqa: ARG002
-        """Yield a counter that does nothing."""
-        yield lambda _done, _total: None
+    def counting(self, title: str) -> AbstractContextManager[Counter]:  # noqa: ARG002
+        """Give the block a counter that does nothing."""
+        return nullcontext(lambda _done, _total: None)
 
 
 class Bars:
@@ -52,25 +51,19 @@ class Bars:
     @on_standard_error
     def note(self, text: str) -> None:
         """Write a note above any progress bar. A `Detail` is only for verbose output, and is dropped."""
-        from tqdm import tqdm
+        if not isinstance(text, Detail):
+            sys.stderr.write("\n".join(map(printable, text.splitlines())) + "\n")
 
-        if isinstance(text, Detail):
-            return
-        tqdm.write("\n".join(map(printable, text.splitlines())), file=sys.stderr)
+    def counting(self, title: str) -> AbstractContextManager[Counter]:
+        """Show a progress bar during the block, which gets the function that updates it."""
+        if not sys.stderr.isatty() and "ipykernel" not in sys.modules:
+            return SILENT.counting(title)
+        from rich.console import Console
 
-    @contextmanager
-    def counting(self, title: str) -> Iterator[Counter]:
-        """Show a progress bar during the block, and yield the function that updates it."""
-        from tqdm import tqdm
+        from edgetrain.common.progress_bars import draw_bar
 
-        is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
-        with tqdm(desc=printable(title), unit="", disable=not is_watched, file=sys.stderr) as bar:
-
-            def count(done: int, total: int) -> None:
-                bar.total = total
-                bar.update(done - bar.n)
-
-            yield count
+        # While the bar is shown, all output passes this console, which must leave it as it is.
+        return draw_bar(title, Console(file=sys.stderr, markup=False, highlight=False, emoji=False, soft_wrap=True))
 
 
 SILENT: Final = Notes(lambda _: None)

@@ -32,7 +32,7 @@ from edgetrain.errors import Interrupted, RunNotFound
 
 if TYPE_CHECKING:
     from rich.console import Console, RenderableType
-    from rich.progress import Progress, TaskID
+    from rich.progress import Progress
     from rich.table import Table
 
     from edgetrain.federated.refusal_groups import Refused
@@ -155,11 +155,13 @@ def show_live(snapshots: "Iterable[RunProgress]", where: "Console") -> "RunProgr
     """Show a live table of the rounds, including the current one, and a progress bar."""
     from rich.live import Live
 
-    bar, task = _make_bar(where)
+    from edgetrain.common.progress_bars import make_bar
+
+    bar = make_bar("rounds", where)
     last = None
     with Live(console=where, auto_refresh=False, vertical_overflow="visible") as live:
         for snapshot in snapshots:
-            bar.update(task, completed=len(snapshot.done), total=snapshot.rounds)
+            bar.update(bar.task_ids[0], completed=len(snapshot.done), total=snapshot.rounds)
             # While the run lasts, the table has to fit on the screen. The last one stays, and may be longer.
             lines = None if snapshot.ended else where.height - LINES_BESIDE
             live.update(render_progress(snapshot, bar, lines=lines), refresh=True)
@@ -219,13 +221,6 @@ def rounds_table(snapshot: "RunProgress", *, lines: int | None = None) -> "Table
         table.add_row(*counts, *without_scores, f"{snapshot.seconds:.0f}", style="dim")
     # This keeps a narrow terminal from folding the numbers.
     return console.fit_numbers(table)
-
-
-def _make_bar(where: "Console") -> "tuple[Progress, TaskID]":
-    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
-
-    bar = Progress(TextColumn("rounds"), BarColumn(), MofNCompleteColumn(), TimeElapsedColumn(), console=where)
-    return bar, bar.add_task("rounds", total=None)
 
 
 def _require_snapshot(last: "RunProgress | None") -> "RunProgress":

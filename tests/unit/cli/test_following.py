@@ -8,6 +8,7 @@ from rich.console import Console
 
 from edgetrain.cli.display import following, run_result
 from edgetrain.cli.display.rounds import cells_of, columns_of, line_of
+from edgetrain.common.progress_bars import make_bar
 from edgetrain.contracts import RunInput
 from edgetrain.sdk.runs.following import RunProgress, RunWatcher
 from edgetrain.sdk.runs.records import read_run
@@ -51,7 +52,7 @@ def test_why_clients_were_refused_is_shown_once_for_each_cause(run, capsys):
     run.evaluated(1, 0.75, clients=6, refused=5)
     look = look_at(run)
     sentence = "5 clients refused, UpdateNotFinite: w holds NaN (client-001, client-002, client-003 and 2 more)"
-    bar, _ = following._make_bar(terminal())
+    bar = make_bar("rounds", terminal())
     assert text_of(following.render_progress(look, bar)).replace("\n", " ").count(sentence[:60]) == 1
     following.show_lines(iter([look, look]), Console(file=io.StringIO()))
     assert capsys.readouterr().err == f"round 1: {sentence}\n"
@@ -76,7 +77,7 @@ def test_a_low_terminal_shows_the_newest_rounds_and_all_of_them_at_the_end(run):
     for number in range(1, 4):
         run.evaluated(number, number / 10)
     going = look_at(run)
-    bar, _ = following._make_bar(terminal())
+    bar = make_bar("rounds", terminal())
     assert "10.0 %" not in text_of(following.render_progress(going, bar, lines=2))
     assert "30.0 %" in text_of(following.render_progress(going, bar, lines=2))
     assert "30.0 %" in text_of(following.render_progress(going, bar, lines=-5))
@@ -125,8 +126,8 @@ def test_closing_words_name_a_target_that_was_reached(run):
 
 def test_before_anything_is_known():
     look = RunProgress("run", "RUNNING", None, (), None)
-    bar, task = following._make_bar(terminal())
-    bar.update(task, completed=0, total=look.rounds)
+    bar = make_bar("rounds", terminal())
+    bar.update(bar.task_ids[0], completed=0, total=look.rounds)
     assert "round" in text_of(following.render_progress(look, bar, lines=10))
     assert not look.ended
 

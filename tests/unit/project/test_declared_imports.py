@@ -45,6 +45,8 @@ BROUGHT = {"botocore", "keras", "pydantic_core"}
 ON_REQUEST = {("edgetrain.inputs.tables.table_logs", name) for name in ("deltalake", "hudi", "pyiceberg")}
 #: So is a trainer's tokenizer that only Transformers can load.
 ON_REQUEST |= {("edgetrain.tasks.files.text_input", "transformers")}
+#: IPython is imported only in a notebook, which has it.
+ON_REQUEST |= {("edgetrain.common.progress_bars", "IPython")}
 #: The core installation.
 CORE = set((ROOT / "requirements" / "device.in").read_text().split())
 

@@ -86,19 +86,14 @@ def parts_of(extra: str) -> list[str]:
 
 def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     programs = {"ai-edge-litert", "boto3", "numpy", "pillow", "pydantic", "rich", "safetensors", "typer"}
-    # urllib3 is a dependency of boto3, and `edgetrain detect` and devices use it directly.
-    # cryptography verifies the publisher's signatures, PyJWT writes a device's tokens, dateutil reads dates in tables,
-    # and tqdm draws the Python API's progress bars.
+    # urllib3 is a dependency of boto3, and sends all requests but those to cameras.
+    # cryptography verifies the publisher's signatures, PyJWT writes a device's tokens, dateutil reads dates in tables.
     readers = {"ijson", "python-calamine", "pyyaml"}  # of COCO's files, workbooks and YOLO's data.yaml
     readers |= {"chardet", "soundfile", "tokenizers"}
     trainers = {"threadpoolctl"}  # keeps their libraries within an owner's limit on cores
     cameras = {"requests"}  # digest authentication
     assert (
-        programs
-        | readers
-        | trainers
-        | cameras
-        | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tomlkit", "tqdm"}
+        programs | readers | trainers | cameras | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tomlkit"}
         == DEVICE
     )
     assert set(locked(ROOT / "requirements" / "device.lock")) >= DEVICE
