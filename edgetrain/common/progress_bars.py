@@ -29,6 +29,7 @@ def make_bar(title: str, console: Console) -> Progress:
 def draw_bar(title: str, console: Console) -> Iterator[Callable[[int, int], None]]:
     """Show a bar during the block, and yield a function that takes the number of finished things and their total."""
     bar = make_bar(title, console)
+    redraw: Callable[[], None] = bar.refresh
     due = 0.0
 
     def count(done: int, total: int) -> None:
@@ -46,6 +47,5 @@ def draw_bar(title: str, console: Console) -> Iterator[Callable[[int, int], None
         yield count
         redraw()
     else:
-        redraw = bar.refresh
         with bar:
             yield count

@@ -13,12 +13,12 @@ A parameter `kind` is the class as which a row is parsed. `translated` turns AWS
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import Contract
 from edgetrain.errors import TransientError
 from edgetrain.storage.failures import code_of, translated
@@ -119,9 +119,8 @@ class TableRows:
         `add` then fails, and `get` and `get_many` find nothing. The other methods that parse rows, such as `all`, do
         not skip these items, so such a partition has to be listed with `items`.
         """
-        # A round is sealed in this way: a late client's receipt finds its key taken. `list` raises any write's error.
-        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-            list(pool.map(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted))
+        # A round is sealed in this way: a late client's receipt finds its key taken.
+        map_at_once(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted, WRITES_AT_ONCE)
 
     def claim(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
         """Write a row unless there is another one, and return whether the stored row is this one.
@@ -209,10 +208,8 @@ class TableRows:
         """Return the items with these unique keys, by key. Missing ones are left out."""
         keys = [row_key(*key) for key in wanted]
         pages = [keys[start : start + BATCH_KEYS] for start in range(0, len(keys), BATCH_KEYS)]
-        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
-            return {
-                (item["PK"]["S"], item["SK"]["S"]): item for page in pool.map(self._get_page, pages) for item in page
-            }
+        found = map_at_once(self._get_page, pages, BATCHES_AT_ONCE)
+        return {(item["PK"]["S"], item["SK"]["S"]): item for page in found for item in page}
 
     def items(
         self,
@@ -239,8 +236,7 @@ class TableRows:
     def put_items(self, items: Sequence[Mapping[str, Any]]) -> None:
         """Write items with unique keys in batches, and replace existing ones."""
         pages = [items[start : start + BATCH_ITEMS] for start in range(0, len(items), BATCH_ITEMS)]
-        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
-            list(pool.map(self._put_page, pages))
+        map_at_once(self._put_page, pages, BATCHES_AT_ONCE)
 
     def update_item(self, partition: str, sort: str, **request: Any) -> bool:
         """Change an item in place, and return whether the condition in `request` was met.

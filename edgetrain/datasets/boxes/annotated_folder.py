@@ -210,8 +210,7 @@ class AnnotatedFolder(ImageCollection):
     def _read_headers(self) -> Iterator[Header | PictureInvalid]:
         """Yield for each of `_images`, in order, its header or the reason why it cannot be read."""
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="headers") as pool:
-            for first in range(0, len(self._images), AT_ONCE):
-                yield from pool.map(self._header, self._images[first : first + AT_ONCE])
+            yield from pool.map(self._header, self._images, buffersize=AT_ONCE)
 
     def _assign_classes(
         self, categories: Sequence[Category], annotations: Annotations, classes: Sequence[str]

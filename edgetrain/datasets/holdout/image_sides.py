@@ -13,7 +13,6 @@ client's sides may depend on another's images, as differential privacy for whole
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
-from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -98,11 +97,8 @@ class ImageGroups:
             return read() if decoded is None or image.path is None else decoded.get(image.path, (hold_out.seed,), read)
 
         self._owned = [*owned]
-        images = []
-        files = iter(self._owned)
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="copies") as pool:
-            while batch := [*islice(files, AT_ONCE)]:
-                images += [*pool.map(survey, batch)]
+            images = [*pool.map(survey, self._owned, buffersize=AT_ONCE)]
         self._hold_out = hold_out
         self.is_apart = isinstance(hold_out, ImportHoldOut) and hold_out.is_apart
         self.keys = np.array([image.key for image in images], np.uint64)

@@ -16,11 +16,11 @@ An update is a safetensors file, whose `Header` lists its tensors. Its *deltas* 
 chosen so that no sum overflows, and each contribution is below 2^51.
 """
 
-from collections import deque
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import cycle
 from typing import Final, Literal, Protocol
 
 import numpy as np
@@ -388,29 +388,16 @@ def read_ahead(reads: Iterable[Read], largest: int, ahead: int) -> Generator[Flo
     A piece is valid until the next is requested, because its memory is reused.
     A read's error is raised when its turn comes.
     """
-    free = deque(np.empty(largest, np.float32) for _ in range(ahead + 1))
+    # One buffer is the caller's, and the others belong to the reads that are under way.
+    buffers = cycle([np.empty(largest, np.float32) for _ in range(ahead + 1)])
+
+    def fill(wanted: Read, buffer: Float32) -> Float32:
+        read, first, count = wanted
+        read(first, buffer[:count])
+        return buffer[:count]
+
     if not ahead:
-        for read, first, count in reads:
-            read(first, free[0][:count])
-            yield free[0][:count]
+        yield from map(fill, reads, buffers, strict=False)
         return
-    under_way: deque[tuple[Future[None], Float32, int]] = deque()
-
-    def next_piece() -> Generator[Float32]:
-        future, buffer, count = under_way.popleft()
-        future.result()
-        yield buffer[:count]
-        free.append(buffer)
-
     with ThreadPoolExecutor(ahead, thread_name_prefix="read-ahead") as pool:
-        try:
-            for read, first, count in reads:
-                buffer = free.popleft()
-                under_way.append((pool.submit(read, first, buffer[:count]), buffer, count))
-                if not free:
-                    yield from next_piece()
-            while under_way:
-                yield from next_piece()
-        finally:
-            for future, *_ in under_way:  # cancel the reads that are no longer needed
-                future.cancel()
+        yield from pool.map(fill, reads, buffers, buffersize=ahead)

@@ -1,10 +1,10 @@
 """Add the runs of releases before 0.8 to the index of runs."""
 
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
 from edgetrain.common import row_keys
+from edgetrain.common.at_once import map_at_once
 from edgetrain.common.row_keys import DYNAMO_RUN_INDEX as INDEX
 from edgetrain.contracts import Contract, RunRow
 from edgetrain.migrations.deployment.stores import Stores
@@ -27,8 +27,7 @@ def run(stores: Stores, _position: str | None) -> Iterator[str]:
         counts = {place.task: place.number for place in places.values() if place.caused_by is None}
         entries: list[tuple[str, Contract]] = [(key, place) for place in places.values() for key in list_keys(place)]
         entries += ((row_keys.dynamo_run_count(task), RunCount(runs=count)) for task, count in counts.items())
-        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-            list(pool.map(lambda entry: rows.add(INDEX, *entry), entries))
+        map_at_once(lambda entry: rows.add(INDEX, *entry), entries, WRITES_AT_ONCE)
         rows.put(INDEX, BEGUN, RunCount(runs=len(places)))
     # After a rollback, a StartRun that keeps no index may have started further runs.
     index = StoredRunIndex(rows)

@@ -4,12 +4,12 @@ A browser or a device sends such an image in another size and quality, so thumbn
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import SOURCES, Feedback
 from edgetrain.inputs.images.copies import HASH_BYTES, SIDE, find_lookalikes, fingerprint_stored
 from edgetrain.inputs.images.similar_images import pair_similar
@@ -26,9 +26,8 @@ def find_held_out(
     If their import has found sources, a frame or an altered copy counts, too.
     """
     prefix = keys.images_prefix(new[0].task)
-    with ThreadPoolExecutor(DOWNLOADS, thread_name_prefix="thumbnails") as pool:
-        sent = [*pool.map(lambda entry: fingerprint_stored(read(entry)), new)]
-        held = [*pool.map(lambda image: fingerprint_stored(data.get(prefix + image["file_name"])), images)]
+    sent = map_at_once(lambda entry: fingerprint_stored(read(entry)), new, DOWNLOADS)
+    held = map_at_once(lambda image: fingerprint_stored(data.get(prefix + image["file_name"])), images, DOWNLOADS)
     is_held_out = find_lookalikes(sent, held)
     if any(SOURCES in image for image in images):
         brightness = np.stack([np.frombuffer(one, np.uint8, SIDE**2, HASH_BYTES) for one in (*sent, *held)])

@@ -19,12 +19,12 @@ Reports, the API's routes for runs and the Python API read runs through this mod
 """
 
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
 from edgetrain import keys
+from edgetrain.common.at_once import map_at_once
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.common.text.coefficients import mention_test
 from edgetrain.contracts import (
@@ -186,10 +186,9 @@ def read_last_rounds(stores: RunRecordStores, run_id: str, most: int) -> tuple[R
     done = stores.state_table.run(run_id).rounds_done
     record = read_run_record(stores.runs, run_id)
     history = RunHistory(stores.runs, stores.state_table, stores.tickets)
-    with ThreadPoolExecutor(ROUNDS_AT_ONCE, thread_name_prefix="rounds") as pool:
-        numbers = range(max(1, done - most + 1), done + 1)
-        rounds = [read for read in pool.map(partial(_read_round, stores, history, record), numbers) if read is not None]
-    return record, [read.facts for read in rounds]
+    numbers = range(max(1, done - most + 1), done + 1)
+    rounds = map_at_once(partial(_read_round, stores, history, record), numbers, ROUNDS_AT_ONCE)
+    return record, [read.facts for read in rounds if read is not None]
 
 
 def read_round(stores: RunRecordStores, record: RunRecord, number: int) -> RoundFacts | None:

@@ -246,12 +246,10 @@ class RunHistory:
 def read_rounds[Found](rounds: int, read: Callable[[int], Found | None]) -> Iterator[Found]:
     """Yield `read(1)`, `read(2)` and so on up to `read(rounds)`, and stop at the first None.
 
-    The rounds are read concurrently in batches, so that few are in memory and few are read in vain.
+    The rounds are read concurrently, but not far ahead, so that few are in memory and few are read in vain.
     """
     with ThreadPoolExecutor(ROUNDS_AT_ONCE, thread_name_prefix="rounds") as pool:
-        for first in range(1, rounds + 1, ROUNDS_AT_ONCE):
-            numbers = range(first, min(first + ROUNDS_AT_ONCE, rounds + 1))
-            for result in pool.map(read, numbers):
-                if result is None:
-                    return
-                yield result
+        for result in pool.map(read, range(1, rounds + 1), buffersize=ROUNDS_AT_ONCE):
+            if result is None:
+                return
+            yield result

@@ -6,11 +6,11 @@ model has been measured, and its *outcome* at its end.
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
 from typing import Final, NamedTuple
 
 from edgetrain import keys
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import ScoredModel, TrainingRecord
 from edgetrain.contracts.listed.results import RunResult, shown_of
 from edgetrain.contracts.listed.trainings import TrainingEntry
@@ -43,8 +43,7 @@ class TrainingHistory:
 
     def list_numbered(self) -> list[NumberedTraining]:
         """Return all trainings, newest first."""
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            records = list(pool.map(self._record, training_ids(self._runs)))
+        records = map_at_once(self._record, training_ids(self._runs), AT_ONCE)
         counts = Counter[str]()
         numbered = []
         for record in sorted(records, key=lambda record: (record.created_at, record.training_id)):
@@ -54,8 +53,7 @@ class TrainingHistory:
 
     def entries(self, trainings: Iterable[NumberedTraining], *, has_history: bool = False) -> tuple[TrainingEntry, ...]:
         """Return these trainings with their scores and outcomes. `has_history` adds the metrics of each epoch."""
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            return tuple(pool.map(partial(self._entry, has_history=has_history), trainings))
+        return tuple(map_at_once(partial(self._entry, has_history=has_history), trainings, AT_ONCE))
 
     def _entry(self, training: NumberedTraining, *, has_history: bool) -> TrainingEntry:
         record = training.record

@@ -21,13 +21,13 @@ import math
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Protocol
 
 from edgetrain import keys, limits
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import (
     CheckIn,
     ClosedRound,
@@ -379,8 +379,7 @@ def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRoun
             compare = partial(compare_check_ins, run.task, run_id if run.input.privacy is None else None)
             change_and_record(stores.changes, write, lambda row: apply_outcome(remember_run(row or known)), compare)
 
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        list(pool.map(record_outcome, outcomes))  # `list` makes an error in a thread reach the caller
+    map_at_once(record_outcome, outcomes, REQUESTS_AT_ONCE)
 
 
 def _apply_round_outcome(

@@ -1,10 +1,10 @@
 """ExpireUpdates, which a schedule calls: delete old updates that have no noise of their own, and their partial sums."""
 
 import time
-from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from typing import Final
 
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import Deletion, ExpireUpdatesRequest
 from edgetrain.server.rounds.shared import Clock
 from edgetrain.server.state.deletions import content_of, delete_content
@@ -45,5 +45,4 @@ def expire_updates(
         return len(due)
 
     old = [row.run_id for row in state_table.runs() if datetime.fromisoformat(row.created_at).timestamp() <= cutoff]
-    with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
-        return {"rounds": sum(pool.map(expire, old))}
+    return {"rounds": sum(map_at_once(expire, old, RUNS_AT_ONCE))}

@@ -12,10 +12,10 @@ This module does not import NumPy. `masked_rounds.py` removes the masks.
 
 import secrets
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, Final
 
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import (
     Cohort,
     KeeperTerms,
@@ -77,8 +77,8 @@ def collect_mask_seeds(
         except UpdateRefused as error:
             return error
 
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        results = dict(zip([receipt.client for receipt in receipts], pool.map(read_seed, receipts), strict=True))
+    read = map_at_once(read_seed, receipts, REQUESTS_AT_ONCE)
+    results = dict(zip([receipt.client for receipt in receipts], read, strict=True))
     seeds = {client: result for client, result in results.items() if isinstance(result, str)}
     errors = {client: result for client, result in results.items() if isinstance(result, UpdateRefused)}
     question = SeedsQuestion(**build_keeper_request_fields(run.masks, cohort), seeds=seeds)
@@ -96,9 +96,8 @@ def collect_mask_seeds(
 
 def _require_same_mask_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
     """Raise `MasksDiffer` unless all peers' updates name the same masking context, so that their masks cancel."""
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        headers = pool.map(partial(_read_update_header, stores), receipts)
-        contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
+    headers = map_at_once(partial(_read_update_header, stores), receipts, REQUESTS_AT_ONCE)
+    contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
     if (mismatch := find_context_mismatch(contexts)) is not None:
         raise MasksDiffer(
             f"round {cohort.round}: {mismatch}: "

@@ -14,13 +14,13 @@ sorted as strings.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, groupby
 from typing import Final, Literal
 
 from edgetrain import limits
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import DeviceRow, ReportRow, SiteJob, SiteRow
 from edgetrain.contracts.devices import DeviceHealth
 from edgetrain.contracts.listed.devices import DeviceEntry, DeviceHistory, DeviceRun
@@ -100,9 +100,9 @@ class Fleet:
         ids = [row.device for row in rows]
         # Check-ins are stored by task, so each task is asked for these ids.
         tasks = trained_tasks(self.models) if ids else []
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            check_ins = dict(zip(tasks, pool.map(lambda task: self.devices.check_ins(task, ids), tasks), strict=True))
-            reports = list(chain.from_iterable(pool.map(self.devices.reports, ids)))
+        by_task = map_at_once(lambda task: self.devices.check_ins(task, ids), tasks, AT_ONCE)
+        check_ins = dict(zip(tasks, by_task, strict=True))
+        reports = list(chain.from_iterable(map_at_once(self.devices.reports, ids, AT_ONCE)))
         return describe_devices(
             rows,
             reports=reports,
@@ -162,8 +162,7 @@ class Fleet:
     def _list_marked_absent(self) -> dict[str, set[str]]:
         """Return, by task, the ids of the clients for which a round has waited in vain."""
         tasks = trained_tasks(self.models)
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            return dict(zip(tasks, pool.map(self.devices.task_devices.list_marked_absent, tasks), strict=True))
+        return dict(zip(tasks, map_at_once(self.devices.task_devices.list_marked_absent, tasks, AT_ONCE), strict=True))
 
     def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceHealth]:
         """Return a function that judges any of these reports.
@@ -178,9 +177,8 @@ class Fleet:
 
     def site_entries(self, rows: Sequence[SiteRow]) -> tuple[SiteEntry, ...]:
         """Return these sites with what has become of their recent work."""
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            jobs = pool.map(self.sites.jobs_of, [row.name for row in rows])
-            return tuple(_site(row, site_jobs, self.now()) for row, site_jobs in zip(rows, jobs, strict=True))
+        jobs = map_at_once(self.sites.jobs_of, [row.name for row in rows], AT_ONCE)
+        return tuple(_site(row, site_jobs, self.now()) for row, site_jobs in zip(rows, jobs, strict=True))
 
 
 def _visit(job: SiteJob) -> SiteVisit | None:

@@ -6,10 +6,10 @@ come from the state table, through `devices`.
 """
 
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
 
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.errors import RequestRefused
 from edgetrain.models.inference.versions import is_detector
@@ -69,7 +69,6 @@ def list_models(
         )
 
     tasks = catalogue.list_tasks() if query.task is None else [query.task]
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        entries = tuple(filter(None, pool.map(describe, tasks)))
+    entries = tuple(filter(None, map_at_once(describe, tasks, AT_ONCE)))
     # `fresh` forbids caching the response.
     return fresh(ModelList(models=entries, can_roll_out=can_roll_out))

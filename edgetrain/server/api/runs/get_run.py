@@ -4,9 +4,8 @@ The console polls this route. Each answer has the number `after`, which the next
 rounds that have finished since.
 """
 
-from concurrent.futures import ThreadPoolExecutor
-
 from edgetrain import limits
+from edgetrain.common.at_once import map_at_once
 from edgetrain.server.api.callers import is_admin
 from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.server.api.queries import RunQuery
@@ -35,8 +34,7 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
         return _read_rounds(runs, rounds, one, afters[one.row.run_id], admin=admin)
 
     # Each run may take the whole time that an answer has for reading.
-    with ThreadPoolExecutor(limits.COMPARED_RUNS) as pool:
-        own, *beside = pool.map(read, (state, *others))
+    own, *beside = map_at_once(read, (state, *others), limits.COMPARED_RUNS)
     # A run has a strategy once its record exists, from which the differences are read.
     recorded = [one.run.run_id for one in (own, *beside) if one.run.strategy is not None]
     reply = WatchedRun(

@@ -12,10 +12,10 @@ others. A query with `ids` also returns the *differences*, the settings in which
 """
 
 from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final, NamedTuple
 
 from edgetrain import limits
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import CUSTOM_STRATEGY, STRATEGY_DEFAULTS, RowResult, RunRow, metric_of
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import RunNotFound
@@ -72,9 +72,8 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     caused = [run_id for place in places.values() for run_id in place.comparisons] if is_nested else []
     if caused:
         places |= runs.index.find_places(caused)
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        entries = tuple(pool.map(describe, page.rows))
-        comparisons = tuple(pool.map(describe, runs.find_rows(caused)))
+    entries = tuple(map_at_once(describe, page.rows, AT_ONCE))
+    comparisons = tuple(map_at_once(describe, runs.find_rows(caused), AT_ONCE))
     # A run has a strategy once its record exists, from which the differences are read.
     recorded = [entry.run_id for entry in entries if entry.strategy is not None]
     has_differences = query.ids is not None and query.view not in ("nested", "brief")

@@ -13,10 +13,10 @@ task token, which is returned to Step Functions when no site is left to wait for
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final
 
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import PeerMasks, SiteJob, SiteOutcome, SiteTerms, Tally, WakeMessage
 from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
 from edgetrain.server.state.waiting import WaitingTasks
@@ -68,17 +68,13 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
         store.change_job(site, run_id, lambda stored: changed(stored or job, is_reachable=False, **details))
         return False
 
-    with ThreadPoolExecutor(AT_ONCE) as pool:
-        recorded = list(pool.map(record, jobs))
-        # The sites are read after the jobs are stored. So a concurrent removal either shows in these rows, or finds
-        # the job and ends it.
-        rows = {row.name: row for row in store.named(jobs) if row.left_at is None and row.suspended_at is None}
-        # If one of the peers is gone, their masks cannot cancel: the others would spend time and privacy for nothing.
-        is_in_vain = any(
-            _needs_all(job) and not job.outcome.has_ended and job.outcome.site not in rows for job in recorded
-        )
-        # `list` waits for all sites and raises their errors; `all` by itself would stop at the first False.
-        return all(list(pool.map(give, recorded)))
+    recorded = map_at_once(record, jobs, AT_ONCE)
+    # The sites are read after the jobs are stored. So a concurrent removal either shows in these rows, or finds
+    # the job and ends it.
+    rows = {row.name: row for row in store.named(jobs) if row.left_at is None and row.suspended_at is None}
+    # If one of the peers is gone, their masks cannot cancel: the others would spend time and privacy for nothing.
+    is_in_vain = any(_needs_all(job) and not job.outcome.has_ended and job.outcome.site not in rows for job in recorded)
+    return all(map_at_once(give, recorded, AT_ONCE))
 
 
 def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:

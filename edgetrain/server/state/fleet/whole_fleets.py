@@ -8,10 +8,10 @@ be empty although more follow. `now` is in seconds since 1970. Each change may b
 """
 
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from edgetrain import limits
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import DeviceRow
 from edgetrain.server.state.change_effects import note_fleet_page
 from edgetrain.server.state.fleet.devices import DeviceStore
@@ -78,7 +78,6 @@ def _change_page(
     """Apply `change`, in parallel, to each device of a page that is not revoked."""
     rows, last = devices.names.page_of_fleet(fleet, limit=limits.FLEET_CHANGED_DEVICES, after=after)
     enrolled = [row for row in rows if row.revoked_at is None]
-    with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
-        list(pool.map(change, enrolled))  # reading the results raises the error of a change that has failed
+    map_at_once(change, enrolled, WRITES_AT_ONCE)
     note_fleet_page(len(enrolled), is_first=after is None)
     return ChangedPage(tuple(row.device for row in enrolled), last)
