@@ -19,18 +19,14 @@ INLINE_MAP_CONCURRENCY: Final = 40
 DISTRIBUTED_MAP_CONCURRENCY: Final = 10_000
 STATE_MACHINE_DEFINITION_BYTES: Final = MIB
 STATE_NAME_CHARACTERS: Final = 80
-CAUSE_CHARACTERS: Final = 32_768
 EXECUTION_KEPT_DAYS: Final = 90  # after its end
 
 # AWS Lambda.
 LAMBDA_SYNC_PAYLOAD_BYTES: Final = 6 * MIB
-LAMBDA_ASYNC_PAYLOAD_BYTES: Final = MIB
-LAMBDA_RESPONSE_BYTES: Final = LAMBDA_SYNC_PAYLOAD_BYTES + 100
 LAMBDA_VCPU_MB: Final = 1_769  # memory that comes with one vCPU
 #: Assumed for one vCPU in a second, and not measured on AWS.
 #: It is about half of what LiteRT reaches on a core of an AMD EPYC.
 LAMBDA_MULTIPLY_ADDS: Final = 16 * 10**9
-LAMBDA_LOG_TAIL_BYTES: Final = 4 * KIB
 LAMBDA_TIMEOUT_SECONDS: Final = 900
 LAMBDA_MEMORY_MB: Final = 10_240
 LAMBDA_NEW_ACCOUNT_MEMORY_MB: Final = 3_008  # until AWS raises it; no API returns the current value

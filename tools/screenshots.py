@@ -32,7 +32,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.setup import set_up
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.runs.following import follow_rounds
+from edgetrain.sdk.runs.following import RunWatcher, follow_run, why_it_failed
 from edgetrain.sdk.users.accounts import invite
 from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.server.state.starting import start_or_resume
@@ -101,8 +101,10 @@ def train_runs(federation: Federation) -> None:
     import_task(federation, get_task(TASK), Split(clients=CLIENTS, alpha=ALPHA, seed=SEED), progress=console.note)
     for run_id, settings in RUNS.items():
         run = start_or_resume(federation, {**COMMON_INPUT, **settings, "run_id": run_id})
-        for finished in follow_rounds(federation, run, interval=2):
-            console.note(f"{run_id}: round {finished.round}")
+        console.note(f"Training {run_id}")
+        *_, last = follow_run(RunWatcher(federation, run), interval=2)
+        if last.status != "SUCCEEDED":
+            raise why_it_failed(federation, run)
 
 
 def capture_runs(app: SeePage) -> None:

@@ -117,9 +117,9 @@ def count_effective(weights: Array) -> float:
     return float(weights.sum(dtype=np.float64) ** 2 / squares) if squares else 0.0
 
 
-def count_sources(sources: Array, weights: Array | None = None) -> int:
-    """Return how many sources have a row that counts."""
-    return len(np.unique(sources if weights is None else sources[weights > 0]))
+def count_sources(sources: Array) -> int:
+    """Return how many different sources the rows have."""
+    return len(np.unique(sources))
 
 
 def estimate_mean(sums: SourceSums, scale: Scale, examples: float = math.inf) -> Interval | None:

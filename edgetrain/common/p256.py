@@ -84,11 +84,6 @@ def fingerprint(key: PublicKey) -> bytes:
     return hashlib.sha256(der).digest()
 
 
-def sign(key: PrivateKey, message: bytes) -> bytes:
-    """Return the signature of a message, in DER. The message is hashed here, so it must not be a digest."""
-    return key.sign(message, ALGORITHM)
-
-
 def is_signed(key: PublicKey, signature: bytes, message: bytes) -> bool:
     """Return whether `signature` is this key's signature of `message`."""
     try:

@@ -12,7 +12,7 @@ from edgetrain.common.whole_files import write_files
 from edgetrain.deployment.constructs.least_privilege_function import find_handler_folder, to_folder_name
 from edgetrain.deployment.constructs.rounds import STATES_READING_SEEDS
 from edgetrain.errors import UsageError
-from edgetrain.server.reports.costs import MEMORY_MB
+from edgetrain.server.reports.costs import BIG_MB, SMALL_MB
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import (
     CENTRAL_FUNCTIONS,
@@ -147,6 +147,23 @@ def test_a_function_is_set_as_its_state_of_a_central_training_needs(aws: Assembl
 
 #: The role that a function assumes for one client.
 CLIENT_ROLES = {"TrainClient": "${ClientDataRole.Arn}", "EvaluateModel": "${EvaluationDataRole.Arn}"}
+
+
+MEMORY_MB = {
+    "StartRun": BIG_MB,
+    "ReservePrivacy": BIG_MB,
+    "SelectClients": SMALL_MB,
+    "InviteDevices": SMALL_MB,
+    "TrainClient": BIG_MB,
+    "SealRound": SMALL_MB,
+    "AggregateTile": BIG_MB,
+    "CloseRound": BIG_MB,
+    "EvaluateModel": BIG_MB,
+    "PublishModel": BIG_MB,
+    "PromoteResult": BIG_MB,
+    "FailRun": SMALL_MB,
+    "WriteReport": BIG_MB,
+}
 
 
 def test_a_report_counts_with_the_memory_that_is_deployed(aws: Assembly) -> None:

@@ -252,9 +252,7 @@ def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64)
             yield head, logits_to_probabilities(head.kind, outputs)
 
 
-def parse_answers(
-    interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()
-) -> Answers:
+def parse_answers(interface: ModelInterface, documents: Sequence[Mapping[str, Any]]) -> Answers:
     """Convert the JSON objects from `Answers.to_documents` back into `Answers`.
 
     Each object's numbers must still be in the order of the labels. Its times and its `heads` are not read.
@@ -267,11 +265,11 @@ def parse_answers(
         )
         # A reply does not have the score of the first missing object, which is at most that of the last reported one.
         cut_scores = tuple(one["objects"][-1]["score"] if one.get("is_cut") else None for one in documents)
-        return replace(collect_detections(interface, found), notes=tuple(notes), cut_scores=cut_scores)
+        return replace(collect_detections(interface, found), cut_scores=cut_scores)
     field = "values" if interface.kind == "regression" else "probabilities"
     # [instances, labels, *steps], from which the labels move back to the end.
     values = np.array([[*document[field].values()] for document in documents], np.float64)
-    return Answers(interface, np.moveaxis(values, 1, -1), notes=tuple(notes))
+    return Answers(interface, np.moveaxis(values, 1, -1))
 
 
 def logits_to_probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:

@@ -13,7 +13,6 @@ input. A *recording*, a log or a sound, is cut into *windows*, so one instance m
 """
 
 import math
-from collections.abc import Iterator
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -164,10 +163,6 @@ class Predictor:
 
         examples = EncodedInputs(resize(rgb, *self.interface.shape[:2])[None])
         return self.answer_examples(examples, min_score, max_detections, count=count)
-
-    def predict_in_batches(self, inputs: Inputs, *, words: Words = name_request_option) -> Iterator[Answers]:
-        """Yield the answers of `predict` while a long recording is read, in bounded memory."""
-        return map(self.answer_examples, self.encoder.encode(inputs, words))
 
     @cached_property
     def encoder(self) -> InputEncoder:

@@ -92,11 +92,6 @@ def deploy_to_account(
     return _connection(running)
 
 
-def fetch_account_id(connection: Connection) -> str:
-    """Return the id of a connection's account, on AWS or in an embedded cloud."""
-    return connection.account
-
-
 def _connection(running: "RunningCloud") -> Connection:
     """Return a connection to a running account.
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from edgetrain.contracts import DeviceRow
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import Outputs, read_outputs, require
+from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
@@ -60,30 +60,6 @@ class Federation:
     feedback: FeedbackStore | None = None
     #: The record of changes, which a simulation lacks.
     changes: ChangeStore | None = None
-
-
-@dataclass(frozen=True)
-class Registry:
-    """The model registry: ModelsBucket with the published versions, and the state table, which numbers them."""
-
-    models: ObjectStore
-    state_table: StateTable
-
-
-def connect_registry(connection: Connection) -> Registry:
-    """Connect to the model registry of a deployment, which may lack the rest of a federation.
-
-    Raises:
-        CloudNotRunning: the endpoint does not respond.
-        NotDeployed: the storage stack is not deployed.
-    """
-    flat = read_outputs(connection)
-    # "the storage is" begins the error's sentence about what is not deployed.
-    require(flat, ("ModelsBucket", "LedgerTable"), "the storage is", connection)
-    return Registry(
-        models=S3ObjectStore(connection.client("s3"), flat["ModelsBucket"]),
-        state_table=DynamoStateTable(connection.client("dynamodb"), flat["LedgerTable"]),
-    )
 
 
 def connect(connection: Connection) -> Federation:

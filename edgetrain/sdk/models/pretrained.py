@@ -5,15 +5,13 @@ The small one becomes version 1 of the task `objects`, and DETR a later version 
 `Models.import_pretrained` and the setup of a new deployment call these functions. They describe the two detectors, and
 `server/setup/pretrained.py` writes the versions. A `PretrainedDetector` has a `lineage`, which records its source and
 licence, and a *golden* test: an image, and the detections that an endpoint must get for it.
-
-A `Federation` has all stores of a deployment, and a `Registry` only ModelsBucket (`models`) and the state table.
 """
 
 import time
 from collections.abc import Callable, Mapping
 
 from edgetrain import keys
-from edgetrain.sdk.cloud.federation import Federation, Registry
+from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import PretrainedDocument
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.server.setup.pretrained import (
@@ -47,7 +45,7 @@ def describe_detr(load: Load) -> PretrainedDetector:
 
 
 def import_pretrained(
-    registry: Registry | Federation, load: Load | None = None, *, clock: Clock = time.time
+    federation: Federation, load: Load | None = None, *, clock: Clock = time.time
 ) -> PretrainedDocument:
     """Register the small pretrained detector as version 1 of task `objects`, unless it is registered.
 
@@ -57,7 +55,7 @@ def import_pretrained(
         DataInvalid: a stored file has other content.
     """
     detector = describe_small_detector(load)
-    return _make_document(register_first_version(registry.models, registry.state_table, detector, clock))
+    return _make_document(register_first_version(federation.models, federation.state_table, detector, clock))
 
 
 def import_detr(federation: Federation, load: Load, *, clock: Clock = time.time) -> PretrainedDocument:

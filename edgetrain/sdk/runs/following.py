@@ -156,22 +156,6 @@ def follow_run(
         sleep(interval)
 
 
-def follow_rounds(
-    federation: Federation, run: StartedRun, *, interval: float, sleep: Callable[[float], None] = time.sleep
-) -> Iterator[RoundDocument]:
-    """Yield each round when it is finished, until the run has succeeded.
-
-    Raises:
-        EdgetrainError: the run failed; the class is that of the run's error.
-    """
-    count = 0
-    for progress in follow_run(RunWatcher(federation, run), interval=interval, sleep=sleep):
-        yield from progress.done[count:]
-        count = len(progress.done)
-        if progress.ended and progress.status != "SUCCEEDED":
-            raise why_it_failed(federation, run)
-
-
 def why_it_failed(federation: Federation, run: StartedRun) -> EdgetrainError:
     """Return the error of a failed execution."""
     execution = federation.executions.describe(run.execution_arn)

@@ -74,10 +74,9 @@ class CountedRound:
 
 @dataclass(frozen=True, kw_only=True)
 class RoundFacts(CountedRound, RoundSummary):
-    """A closed round with its work, its results (`RoundSummary`), and the clients' and the server's learning rate."""
+    """A closed round with its work, its results (`RoundSummary`), and the clients' learning rate."""
 
     client_rate: float
-    server_rate: float
     #: Of a run with sites: those that were woken more than once.
     woken_again: tuple[str, ...] = ()
 

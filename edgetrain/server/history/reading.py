@@ -47,7 +47,7 @@ from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.round_metrics import locate_results
 from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import ObjectNotFound
-from edgetrain.federated.schedules import get_client_rate, get_server_rate
+from edgetrain.federated.schedules import get_client_rate
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation
 from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.server.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
@@ -217,7 +217,6 @@ def _read_round(stores: RunRecordStores, history: RunHistory, record: RunRecord,
         clients=len(cohort.clients) + (sealed.tickets if sealed else 0),
         accepted=len(closed.updates),
         client_rate=get_client_rate(record, cohort),
-        server_rate=get_server_rate(record, cohort),
         tiles=len(sealed.tiles) if sealed else 1,
         state_arrays=len(closed.state),
         client_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values()),

@@ -30,21 +30,6 @@ from edgetrain.server.reports.prices import Price
 #: Default memory of the functions (a test compares it with the deployed templates).
 BIG_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
-MEMORY_MB: Final = {
-    "StartRun": BIG_MB,
-    "ReservePrivacy": BIG_MB,
-    "SelectClients": SMALL_MB,
-    "InviteDevices": SMALL_MB,
-    "TrainClient": BIG_MB,
-    "SealRound": SMALL_MB,
-    "AggregateTile": BIG_MB,
-    "CloseRound": BIG_MB,
-    "EvaluateModel": BIG_MB,
-    "PublishModel": BIG_MB,
-    "PromoteResult": BIG_MB,
-    "FailRun": SMALL_MB,
-    "WriteReport": BIG_MB,
-}
 #: States that an execution enters in addition to batches and tiles (a test compares them with the state machine).
 STATES_OF_A_RUN: Final = 7
 STATES_OF_A_ROUND: Final = 11

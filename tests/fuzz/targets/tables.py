@@ -33,6 +33,7 @@ from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.encoders import CSV
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs import encode as log_encode
+from edgetrain.inputs.refusals import name_request_option
 from edgetrain.inputs.tables import iso_times, text_rows
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import JSON, read_body, read_input_file
@@ -146,8 +147,8 @@ def predict_file(body: bytes) -> None:
     predictor = choose_task(body)
     with saved(body) as path, small_buffers(body):
         inputs = read_input_file(predictor.interface, predictor.form, path, is_streamed=True)
-        for answers in predictor.predict_in_batches(inputs):
-            assert np.isfinite(answers.values).all()
+        for examples in predictor.encoder.encode(inputs, name_request_option):
+            assert np.isfinite(predictor.answer_examples(examples).values).all()
 
 
 def answer_request(body: bytes) -> None:

@@ -5,7 +5,7 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from edgetrain.sdk.cloud.accounts import connect_account, fetch_account_id
+from edgetrain.sdk.cloud.accounts import connect_account
 from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cloud.shell import Shell, family, left_over
 
@@ -40,7 +40,7 @@ def test_a_masked_run_with_the_keeper_in_its_own_account(own_shell: Shell) -> No
     assert STACK not in started["stacks"]
     assert [(one["account"], one["running"]) for one in started["accounts"]] == [(KEEPER, True), (THIRD, True)]
     first, keeper, third = (connect_account(shell.data_dir, account) for account in (FIRST, KEEPER, THIRD))
-    assert [fetch_account_id(connection) for connection in (first, keeper, third)] == [FIRST, KEEPER, THIRD]
+    assert [connection.account for connection in (first, keeper, third)] == [FIRST, KEEPER, THIRD]
     assert shell.json("env", "--account", KEEPER)["AWS_ENDPOINT_URL"] == keeper.endpoint
     assert len({connection.access_key for connection in (first, keeper, third)}) == 3, (
         "the CDK remembers one account for each"

@@ -1,26 +1,18 @@
-"""Draw the boxes of a data set and of a detector."""
+"""Name the boxes of a detector."""
 
 import numpy as np
 import pytest
 
 from edgetrain import LocalDetector, keys
 from edgetrain.contracts.drift import Counts, Histogram, Reference
-from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.inputs.images.decoding import read_image
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.sdk.detection.boxes import annotated, detected
+from edgetrain.sdk.detection.boxes import label_detections
 from edgetrain.tasks.builtin import objects
 
 
-def test_boxes_of_a_scene_match_its_digits():
-    scenes = GeneratedScenes(20, seed=0)
-    scene = next(iter(scenes))
-    boxes = annotated(scene, scenes.labels)
-    assert [box.caption for box in boxes] == [scenes.labels[box.label] for box in scene.boxes]
-    first = scene.boxes[0]
-    drawn = boxes[0]
-    edges = (drawn.xmin * scene.width, drawn.ymin * scene.height, drawn.xmax * scene.width, drawn.ymax * scene.height)
-    assert edges == pytest.approx((first.xmin, first.ymin, first.xmin + first.width, first.ymin + first.height))
+def detected(detector, rgb, min_score=None):
+    return label_detections(detector.detect(rgb, min_score=min_score), detector.labels)
 
 
 def test_a_detector_returns_names(tmp_path):

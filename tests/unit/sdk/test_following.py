@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain.errors import QuorumNotReached, RunNotFound, TransientError
-from edgetrain.sdk.runs.following import PATIENCE_SECONDS, RunProgress, RunWatcher, follow_rounds, follow_run
+from edgetrain.sdk.runs.following import PATIENCE_SECONDS, RunProgress, RunWatcher, follow_run, why_it_failed
 from edgetrain.server.state.starting import StartedRun
 from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
@@ -125,7 +125,8 @@ def test_rounds_are_reported_as_they_end_and_a_failed_run_with_its_reason(federa
         run.evaluated(2, 0.6)
         run.fail("QuorumNotReached", "3 of 8 clients")
 
-    rounds = follow_rounds(federation, StartedRun("run", run.arn), interval=1, sleep=sleep)
-    assert [next(rounds).accuracy, next(rounds).accuracy] == [0.5, 0.6]
+    started = StartedRun("run", run.arn)
+    looks = follow_run(RunWatcher(federation, started), interval=1, sleep=sleep)
+    assert [[finished.accuracy for finished in progress.done] for progress in looks] == [[0.5], [0.5, 0.6]]
     with pytest.raises(QuorumNotReached, match="3 of 8 clients"):
-        next(rounds)
+        raise why_it_failed(federation, started)

@@ -261,10 +261,6 @@ class TaskDevices:
         ids = sorted({device for page in pages for device in page.ids if last is None or device <= last})
         return self.find(task, ids[:limit], now), ids[limit - 1] if len(ids) > limit else last
 
-    def has(self, task: str, device: str, now: float) -> bool:
-        """Return whether a device belongs to a task."""
-        return bool(self.find(task, [device], now))
-
     def has_revoked_trainers(self, task: str) -> bool:
         """Return whether revoked devices are among the first that have asked for a task's work."""
         ids = self._read_check_ins(task, limits.SMALL_FLEET_DEVICES, None).ids

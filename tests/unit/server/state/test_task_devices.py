@@ -39,7 +39,7 @@ def test_devices_count_once_and_by_what_they_do(fleet):
     other = fleet.report(fleet.enrol("other"), "lifts")
     _ = fleet.enrol("new")
     assert fleet.count() == DeviceCount(total=4, training=3, may_train=2, is_exact=True)
-    assert [fleet.record.has("objects", device, fleet.now) for device in (both, other)] == [True, False]
+    assert [len(fleet.record.find("objects", [device], fleet.now)) for device in (both, other)] == [1, 0]
     fleet.devices.suspend(both, "today")
     assert fleet.count() == DeviceCount(total=4, training=3, may_train=1, is_exact=True)
     fleet.devices.revoke(both, "today")
