@@ -54,6 +54,13 @@ def _make_factors(width: int) -> Keys:
     return np.asarray(np.frombuffer(hashlib.shake_128(b"rows").digest(8 * width), "<u8") | np.uint64(1))
 
 
+def mix_keys(keys: Keys) -> Keys:
+    """Return evenly spread numbers, even for similar keys, by the last step of the generator SplitMix64."""
+    keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
+    keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
+    return np.asarray(keys ^ (keys >> 31), np.uint64)
+
+
 def is_among(keys: Keys, rising: Keys) -> Mask:
     """Return which keys are among these sorted ones. `np.isin` would sort all again."""
     if not len(rising):

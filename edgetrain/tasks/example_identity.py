@@ -25,6 +25,7 @@ from edgetrain.common.equal_rows import (
     has_few_combinations,
     has_many_combinations,
     hash_rows,
+    mix_keys,
 )
 
 # The list also has names of `equal_rows`, which other modules import from here.
@@ -53,13 +54,6 @@ def draw_by_content(contents: Iterable[bytes], seed: int) -> Array:
     return hash_contents(contents, seed.to_bytes(8)) / 2.0**64
 
 
-def _mix(keys: Keys) -> Keys:
-    """Return evenly spread numbers, even for similar keys, by the last step of the generator SplitMix64."""
-    keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
-    keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
-    return np.asarray(keys ^ (keys >> 31), np.uint64)
-
-
 @dataclass(frozen=True)
 class Identities:
     """The `keys` of some examples, and the hashes of their `inputs`. The two differ only for common inputs.
@@ -78,7 +72,7 @@ class Identities:
         all draw by their keys, and without SHA-256, which would take longer than all other steps of a large import.
         """
         if is_quick:
-            return _mix(self.keys ^ hash_contents([seed.to_bytes(8)])[0]) / 2.0**64
+            return mix_keys(self.keys ^ hash_contents([seed.to_bytes(8)])[0]) / 2.0**64
         draws = draw_by_content((row.tobytes() for row in x), seed)
         is_common = self.keys != self.inputs
         draws[is_common] = draw_by_content((int(key).to_bytes(8) for key in self.keys[is_common]), seed)

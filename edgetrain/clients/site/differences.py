@@ -14,6 +14,7 @@ import numpy as np
 
 from edgetrain.clients.site.describing import Described
 from edgetrain.common.array_types import Array, Int64, UInt64
+from edgetrain.common.equal_rows import mix_keys
 
 BUCKETS: Final = 256
 #: A row is singled out if it has more than this share of some combination of groups. That of two rows is a half.
@@ -26,13 +27,6 @@ def hash_text(text: str) -> np.uint64:
     return np.uint64(int.from_bytes(hashlib.sha256(text.encode(errors="replace")).digest()[:8]))
 
 
-def mix(keys: UInt64) -> UInt64:
-    """Return hashes in which every bit depends on all bits of the keys (the last step of SplitMix64)."""
-    keys = (keys ^ (keys >> 30)) * np.uint64(0xBF58476D1CE4E5B9)
-    keys = (keys ^ (keys >> 27)) * np.uint64(0x94D049BB133111EB)
-    return (keys ^ (keys >> 31)).astype(np.uint64, copy=False)
-
-
 def hash_values(column: Described) -> UInt64:
     """Return a hash of each row's value, as far as it can be described."""
     keys = np.ones(len(column.is_filled), np.uint64)
@@ -40,7 +34,7 @@ def hash_values(column: Described) -> UInt64:
         keys = column.numbers.view(np.uint64) + np.uint64(1)
     elif column.places is not None and column.words:
         keys = np.array([*map(hash_text, column.words)], np.uint64)[column.places]
-    return mix(np.where(column.is_filled, keys, np.uint64(0)))
+    return mix_keys(np.where(column.is_filled, keys, np.uint64(0)))
 
 
 def make_sketch(hashes: UInt64, groups: Int64, count: int) -> Int64:

@@ -22,11 +22,10 @@ from edgetrain.clients.site.differences import (
     hash_text,
     hash_values,
     make_sketch,
-    mix,
 )
 from edgetrain.clients.site.groups import Division, choose_shown, choose_summed, is_dominated
 from edgetrain.common.array_types import Array, Int64, UInt64
-from edgetrain.common.equal_rows import Mask
+from edgetrain.common.equal_rows import Mask, mix_keys
 from edgetrain.common.text.names import plain
 from edgetrain.contracts import Contract
 from edgetrain.contracts.sites.descriptions import MAX_GROUPS
@@ -128,7 +127,7 @@ def plan_release(tables: SiteTables, by: str | None, earlier: Sequence[Release],
     hashes = [hash_values(column) for column in tables.columns.values()]
     row_hashes = np.zeros(tables.rows, np.uint64)
     for of_column in hashes:
-        row_hashes = mix(row_hashes + of_column)
+        row_hashes = mix_keys(row_hashes + of_column)
     words, division = _divide(tables, by, row_hashes, min_group)
     layout = ReleaseLayout(min_group=min_group, columns=tuple(tables.columns), by=by, groups=words)
     rows = np.stack([_sketch_cells(own, division.groups, len(words)) for own in hashes], axis=1)
@@ -175,7 +174,7 @@ def _divide(tables: SiteTables, by: str | None, row_hashes: UInt64, min_group: i
     """Return the plain words of the groups by a column, and the division into them."""
     column = tables.columns.get(by or "")
     # The name is in the lots, because the rests of two columns would otherwise be nearly the same rows.
-    lots = mix(row_hashes ^ hash_text(by or ""))
+    lots = mix_keys(row_hashes ^ hash_text(by or ""))
     if column is None or column.places is None or not 0 < len(column.column.words) <= MAX_GROUPS:
         return (), Division(np.zeros(tables.rows, np.int64), 0, lots)
     words = tuple(map(plain, column.column.words))

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.folders import files_in
 from edgetrain.common.text.json_reading import read_member, read_members
 from edgetrain.common.text.names import listed
@@ -116,8 +117,7 @@ def _scan_file(path: Path, folder: Path, held_out: bool, most: int) -> LeafFile:
     """Read a file's hash and its list of users, none of whom may have more than `most` samples."""
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected {LAYOUT}")
-    with path.open("rb") as opened:
-        digest = hashlib.file_digest(opened, "sha256").hexdigest()
+    digest = sha256_of_file(path)
     users, counts = (_list(path, name) for name in ("users", "num_samples"))
     if len(users) != len(counts):
         raise DataFileInvalid(f"{path}: {len(users)} users and {len(counts)} num_samples: expected the same number")

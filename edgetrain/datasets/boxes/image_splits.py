@@ -9,7 +9,6 @@ of one split. An *object* is one annotated box, and a row of the structured arra
 its `camera` (an extension of COCO), or else the first folder in its path that not all images share.
 """
 
-import hashlib
 import os
 import posixpath
 from collections import Counter
@@ -21,6 +20,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotations import Annotations, each_once
 from edgetrain.datasets.boxes.image_folder import ImageFolder, find_common_folder, normalise_path
@@ -178,8 +178,7 @@ def _contents(images: Sequence[FoundImage], folder: Path) -> list[Hashable]:
 def _digest(path: Path) -> Hashable:
     """Return a file's SHA-256, or its path if it cannot be read."""
     try:
-        with path.open("rb") as opened:
-            return hashlib.file_digest(opened, "sha256").digest()
+        return sha256_of_file(path)
     except OSError:  # the image is reported when its header is read
         return path
 

@@ -5,6 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
 
+from edgetrain.common.pieces import sha256_of_file
 from edgetrain.common.text.folders import files_below
 from edgetrain.datasets.splits import find_held_out
 from edgetrain.inputs.tables.parsed_files import recall
@@ -57,12 +58,7 @@ def list_varying_partitions(names: Iterable[str]) -> list[str]:
 
 def recall_hash(path: Path) -> str:
     """Return a file's SHA-256. Generating a task and importing its data both ask for it."""
-
-    def compute(_spool: object) -> str:
-        with path.open("rb") as opened:
-            return hashlib.file_digest(opened, "sha256").hexdigest()
-
-    return recall(path, "its hash", compute)
+    return recall(path, "its hash", lambda _spool: sha256_of_file(path))
 
 
 def hash_folder(table: Path, top: Path) -> dict[str, str]:

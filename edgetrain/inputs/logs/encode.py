@@ -33,14 +33,13 @@ from edgetrain.inputs.logs.cutter import Cut
 from edgetrain.inputs.logs.date_order import DateEvidence, check_date_order
 from edgetrain.inputs.logs.files import LogFiles, LogFolder, read_log
 from edgetrain.inputs.logs.places import Places
-from edgetrain.inputs.logs.reader import LogReader, describe_irregularities, make_reading
+from edgetrain.inputs.logs.reader import LogReader, describe_irregularities, make_reading, read_clock_options
 from edgetrain.inputs.logs.rows import RowParser, choose_series_columns
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.series_readers import SeriesReaders
 from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.file_bytes import unpack
 from edgetrain.inputs.tables.line_limits import read_piped_text
 from edgetrain.inputs.tables.pieces import read_pieces
@@ -76,7 +75,7 @@ def encode_path(settings: Windows, path: Path, origin: InputOrigin) -> Iterator[
     # Recognising a last row of totals needs all rows, and so does joining sensors.
     if size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
-        options = _read_clock_options(origin)
+        options = read_clock_options(origin)
         # The columns that name a row's series. There are none if the table is a single log.
         columns = choose_series_columns(settings, first, *options)
         # The second result has the rows' positions in the order of time. The parser's counts are discarded.
@@ -110,7 +109,7 @@ def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterat
     Raises as `encode_file` does.
     """
     table = make_reading(settings, origin.reading or Reading()).apply(table)
-    options = _read_clock_options(origin)
+    options = read_clock_options(origin)
     columns = choose_series_columns(settings, table, *options)
     clock = RowParser(settings, Counter(), *options).find_clock_columns(table)
     check_date_order(DateEvidence.from_settings(settings), table, clock, doubts_dots=True)
@@ -145,7 +144,7 @@ def _encode_pieces(
 
     `columns` name each row's series. Each series has its own reader, which continues from one piece to the next.
     """
-    options = _read_clock_options(origin)
+    options = read_clock_options(origin)
     readers = SeriesReaders(settings, *options)
     evidence = DateEvidence.from_settings(settings)
     # The series that have given at least one window.
@@ -175,11 +174,6 @@ def _list_notes(counts: Counter[str], places: Places, lacking: Sequence[str]) ->
     if lacking:
         notes.append(f"Skipped series without a whole window: {len(lacking):,} ({listed(lacking)})")
     return notes
-
-
-def _read_clock_options(origin: InputOrigin) -> tuple[float | None, str | None]:
-    """Return the user's options `rate`, in samples per second, and `time_column`. Each is None if it is not given."""
-    return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
 
 
 def _report_notes(

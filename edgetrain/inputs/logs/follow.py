@@ -38,14 +38,14 @@ from edgetrain.inputs.logs.date_order import DateEvidence
 from edgetrain.inputs.logs.dips import DIPS
 from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
-from edgetrain.inputs.logs.reader import LogReader, make_reading
+from edgetrain.inputs.logs.reader import LogReader, make_reading, read_clock_options
 from edgetrain.inputs.logs.rows import WITHOUT_TIME, RowParser
 from edgetrain.inputs.logs.series import split_series
 from edgetrain.inputs.logs.series_readers import SeriesReaders
 from edgetrain.inputs.logs.series_search import select_largest_series
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.strays import LONE, STRAYS
-from edgetrain.inputs.logs.units import find_named_unit, parse_rate
+from edgetrain.inputs.logs.units import find_named_unit
 from edgetrain.inputs.tables import sheets
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form
@@ -80,7 +80,7 @@ class LogStream:
 
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
         self._where = origin.where
-        self._options = _parse_options(origin)
+        self._options = read_clock_options(origin)
         self._readers = SeriesReaders(settings, *self._options)
         self._evidence = DateEvidence.from_settings(settings)
         self._has_answered = False
@@ -252,7 +252,7 @@ class LogFollower(Follower):
         try:
             table = read_table(path, reading, "\n".join(lines).encode())
             table = select_largest_series(table, self.settings.series_columns)
-            parser = RowParser(self.settings, Counter(), *_parse_options(origin))
+            parser = RowParser(self.settings, Counter(), *read_clock_options(origin))
             _, rows = parser.order_whole(parser.sensors.spread_rows(table))
         except DataFileInvalid:  # following the file reports each invalid line separately
             return True
@@ -323,11 +323,6 @@ def _explain_wait(where: str, settings: Windows) -> str:
         f"{where}: the first forecast needs a whole window of {window}, and then each row gets one. "
         "A log that begins with earlier readings is answered at once"
     )
-
-
-def _parse_options(origin: InputOrigin) -> tuple[float | None, str | None]:
-    """Return the rate and the time column that the user has given."""
-    return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
 
 
 # The name by which a device finds a kind's follower (`inputs/following.py`).

@@ -21,7 +21,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import describe_duration
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.examples import NoWindow, Span
+from edgetrain.inputs.examples import InputOrigin, NoWindow, Span
 from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.forecast_cutter import ForecastCutter
 from edgetrain.inputs.logs.places import Places
@@ -29,6 +29,7 @@ from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.strays import StrayFilter
 from edgetrain.inputs.logs.times import measure_steps
+from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
 from edgetrain.notes import Note
@@ -53,6 +54,11 @@ def make_reading(settings: Windows, given: Reading) -> Reading:
         measured=settings.channels,
         is_log=True,
     )
+
+
+def read_clock_options(origin: InputOrigin) -> tuple[float | None, str | None]:
+    """Return the user's options `rate`, in samples per second, and `time_column`. Each is None if it is not given."""
+    return parse_rate(origin.options.get("rate")), origin.options.get("time_column")
 
 
 def make_cutter(settings: Windows) -> WindowCutter | ForecastCutter:
