@@ -41,8 +41,8 @@ from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
 from edgetrain.server.api.rounds.add_update import add_update
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
-from edgetrain.server.state.fleet.devices import DynamoDevices
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.storage.folder import FolderStore
 from edgetrain.storage.rows import TableRows
 
@@ -101,8 +101,8 @@ class Fleet:
         self._now = 1e9
         self._is_complete = False
         self._tokens = itertools.count()
-        self._rounds = Rounds(DynamoTickets(dynamodb, TABLE), self, self._bucket, self._bucket, lambda: self._now)
-        self._devices = DynamoDevices(TableRows(dynamodb, TABLE))
+        self._rounds = Rounds(TicketStore(dynamodb, TABLE), self, self._bucket, self._bucket, lambda: self._now)
+        self._devices = DeviceStore(TableRows(dynamodb, TABLE))
         #: Each round's seconds and counted updates.
         self.rounds: list[tuple[float, int]] = []
 

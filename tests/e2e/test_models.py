@@ -16,7 +16,7 @@ from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.rows import TableRows
@@ -149,7 +149,7 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
     site: Site, see: Open, watch: Watch, rows: TableRows, two_versions: str
 ) -> None:
     tab = see(person=site.operator).page
-    devices = DynamoDevices(rows)
+    devices = DeviceStore(rows)
     tab.clock.install()
     tab.goto(f"{site.url}/#models/{two_versions}")
     expect(figure(tab, "this month")).to_have_text("$4.90of $5.00")

@@ -83,9 +83,9 @@ from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.comparisons import record_comparison
 from edgetrain.server.state.fleet.default_devices import add_task_devices
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.lapses import apply_lapse, record_lapse
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_context import site_store
@@ -260,9 +260,9 @@ def stores(s3: Any, dynamodb: Any) -> RoundStores:
     return RoundStores(
         **{name: S3ObjectStore(s3, name) for name in BUCKETS},
         state_table=DynamoStateTable(dynamodb, "ledger"),
-        tickets=DynamoTickets(dynamodb, "ledger"),
+        tickets=TicketStore(dynamodb, "ledger"),
         sites=SiteStore(TableRows(dynamodb, "ledger")),
-        devices=DynamoDevices(TableRows(dynamodb, "ledger")),
+        devices=DeviceStore(TableRows(dynamodb, "ledger")),
         changes=ChangeStore(TableRows(dynamodb, "ledger")),
     )
 
@@ -284,7 +284,7 @@ class Watched(Federation):
         self.calls = calls
         self.waiting = MemoryTasks()
         rounds = Rounds(self.stores.tickets, self.waiting, self.stores.models, self.stores.runs, now=self.clock)  # type: ignore[arg-type]
-        self.contributors = Contributors(rounds, DynamoDevices(TableRows(dynamodb, "ledger")))
+        self.contributors = Contributors(rounds, DeviceStore(TableRows(dynamodb, "ledger")))
 
     def publish(self) -> None:
         publish_model(self.stores, PublishModelRequest(run_id=RUN), clock=self.clock)

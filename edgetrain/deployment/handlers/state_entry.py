@@ -44,9 +44,9 @@ from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.changes import ChangeStore
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.mask_keeper import DeployedKeeper
 from edgetrain.server.state.privacy_budgets import Describe
 from edgetrain.server.state.quotas import concurrency_quota
@@ -201,10 +201,10 @@ def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
         runs=S3ObjectStore(s3, runs),
         models=S3ObjectStore(s3, models),
         state_table=DynamoStateTable(dynamodb, table),
-        tickets=DynamoTickets(dynamodb, table),
+        tickets=TicketStore(dynamodb, table),
         measures=MEASURES,
         sites=SiteStore(TableRows(dynamodb, table)),
-        devices=DynamoDevices(TableRows(dynamodb, table)),
+        devices=DeviceStore(TableRows(dynamodb, table)),
         changes=ChangeStore(TableRows(dynamodb, table)),
         architecture=this_architecture(),
     )

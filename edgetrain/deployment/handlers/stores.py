@@ -25,10 +25,10 @@ from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.central.incoming_images import S3ImageStore
 from edgetrain.server.state.changes import ChangeStore
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.server.state.waiting import StepFunctionsTasks
@@ -91,14 +91,14 @@ class Stores:
         return DynamoStateTable(*self._table())
 
     @cached_property
-    def tickets(self) -> DynamoTickets:
+    def tickets(self) -> TicketStore:
         """Return the rows by which devices and browsers join rounds: check-ins, open rounds and tickets."""
-        return DynamoTickets(*self._table())
+        return TicketStore(*self._table())
 
     @cached_property
-    def devices(self) -> DynamoDevices:
+    def devices(self) -> DeviceStore:
         """Return the rows of enrolled devices."""
-        return DynamoDevices(TableRows(*self._table()))
+        return DeviceStore(TableRows(*self._table()))
 
     @cached_property
     def monitoring(self) -> MonitoringStore:

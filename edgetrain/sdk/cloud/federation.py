@@ -16,9 +16,9 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.changes import ChangeStore
-from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets, TicketStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.mask_keeper import DeployedKeeper
 from edgetrain.server.state.quotas import concurrency_quota
 from edgetrain.server.state.state_table import DynamoStateTable, StateTable
@@ -81,14 +81,14 @@ def connect(connection: Connection) -> Federation:
         runs=S3ObjectStore(s3, outputs.runs_bucket),
         models=S3ObjectStore(s3, outputs.models_bucket),
         state_table=DynamoStateTable(dynamodb, outputs.ledger_table),
-        tickets=DynamoTickets(dynamodb, outputs.ledger_table),
+        tickets=TicketStore(dynamodb, outputs.ledger_table),
         executions=StepFunctionsExecutions(connection.client("stepfunctions"), outputs.state_machine_arn),
         is_local=connection.is_local,
         concurrency_quota=lambda: concurrency_quota(connection.client("lambda")),
         sites=SiteStore(rows),
         changes=ChangeStore(rows),
-        devices=DynamoDevices(rows),
-        enrolled=DynamoDevices(rows).enrolled,
+        devices=DeviceStore(rows),
+        enrolled=DeviceStore(rows).enrolled,
         feedback=FeedbackStore(dynamodb, outputs.ledger_table, data),
         keeper=DeployedKeeper(connection.client("lambda"), flat["MaskKeeper"]) if "MaskKeeper" in flat else None,
     )

@@ -2,7 +2,7 @@
 
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require, require_format
-from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.storage.rows import TableRows
 
@@ -17,5 +17,5 @@ def connect_publisher(connection: Connection) -> tuple[Publisher, DeviceStore]:
     flat = read_outputs(connection)
     require(flat, ("PublisherKeyId", "LedgerTable"), "the storage is", connection)
     require_format(flat)
-    devices = DynamoDevices(TableRows(connection.client("dynamodb"), flat["LedgerTable"]))
+    devices = DeviceStore(TableRows(connection.client("dynamodb"), flat["LedgerTable"]))
     return Publisher(connection.client("kms"), flat["PublisherKeyId"]), devices

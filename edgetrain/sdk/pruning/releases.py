@@ -12,7 +12,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.server.state.central.promotions import Promotions
-from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.executions import StepFunctionsExecutions
@@ -51,7 +51,7 @@ def list_released(
     elif task in outputs.endpoints:
         # A task's own endpoint serves version 1 until something is promoted.
         yield 1, "its endpoint's first version"
-    yield from list_on_devices(DynamoDevices(rows), task)
+    yield from list_on_devices(DeviceStore(rows), task)
 
 
 def list_on_devices(devices: DeviceStore, task: str) -> Iterator[tuple[int | None, str]]:

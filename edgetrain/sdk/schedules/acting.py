@@ -23,7 +23,7 @@ from edgetrain.sdk.cloud.outputs import read_outputs, require_format
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
 from edgetrain.server.state.budget_copies import mark_restore
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.rejections import warn_if_still_served
 from edgetrain.server.state.schedule_attention import update_attention
@@ -159,7 +159,7 @@ def _hand_over_release(session: Session, store: ScheduleStore, release: Attempt 
         command = f"edgetrain models promote {release.task} --version {release.version}"
         store.ended.revise(release, release.end("skipped", "the schedule was removed during its stages"))
         session.reporter.note(f"Version {release.version} is not promoted: if it passes its stages, run `{command}`.")
-    rollout = DynamoDevices(store.rows).rollout(release.task)
+    rollout = DeviceStore(store.rows).rollout(release.task)
     # If devices have rejected the version that the API serves, the removed schedule will not withdraw it. So no
     # schedules are passed, and the warning leaves that to the user.
     if (warning := warn_if_still_served(session.federation.models, (), rollout)) is not None:

@@ -13,9 +13,9 @@ from edgetrain.server.api.task_state.facts import Abilities, Rights
 from edgetrain.server.api.task_state.messages import Gap, TaskStates
 from edgetrain.server.api.task_state.reading import StateReader
 from edgetrain.server.api.task_state.sources import Sources
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
@@ -54,8 +54,8 @@ def connect_state(connection: Connection, reporter: Reporter) -> StateReader:
         runs=S3ObjectStore(s3, outputs.runs_bucket),
         models=S3ObjectStore(s3, outputs.models_bucket),
         state_table=DynamoStateTable(*table),
-        tickets=DynamoTickets(*table),
-        devices=DynamoDevices(TableRows(*table)),
+        tickets=TicketStore(*table),
+        devices=DeviceStore(TableRows(*table)),
         sites=SiteStore(TableRows(*table)),
         executions=StepFunctionsExecutions(machines, outputs.state_machine_arn),
         promotions=StepFunctionsExecutions(machines, flat["PromotionArn"]) if "PromotionArn" in flat else None,

@@ -23,9 +23,9 @@ from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
 from edgetrain.server.api.rounds.get_outcome import ClosedRounds, get_outcome
 from edgetrain.server.api.runs.list_tasks import list_tasks
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
@@ -57,8 +57,8 @@ def open_routes() -> Iterator[dict[str, Route]]:
     devices.roll_out(1)
     with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "ledger")
-        rounds = Rounds(DynamoTickets(dynamodb, "ledger"), MemoryTasks(), Bucket(), Bucket(), lambda: START)
-        state_table = DynamoDevices(TableRows(dynamodb, "ledger"))
+        rounds = Rounds(TicketStore(dynamodb, "ledger"), MemoryTasks(), Bucket(), Bucket(), lambda: START)
+        state_table = DeviceStore(TableRows(dynamodb, "ledger"))
         Cloud(rounds, state_table, MemoryTasks(), [START]).open()
         contributing: dict[str, Route] = {
             "GET /tasks/next": partial(get_next_task, rounds),
@@ -81,7 +81,7 @@ def open_routes() -> Iterator[dict[str, Route]]:
         yield found
 
 
-def routes_of_sites(rounds: Rounds, sites: SiteStore, devices: DynamoDevices) -> dict[str, Route]:
+def routes_of_sites(rounds: Rounds, sites: SiteStore, devices: DeviceStore) -> dict[str, Route]:
     """Return the routes of a site that has the work of the golden answer."""
     answer = SiteAnswer.model_validate_json(GOLDEN["POST /device/site/answers"]["body"])
     terms = SiteTerms(work="columns", task="sepsis", run_id=answer.run_id, round=1, sites=(SITE,))

@@ -41,7 +41,7 @@ from edgetrain.server.state.changes import ChangeStore
 from edgetrain.server.state.fleet.enrolling import Invitations
 from edgetrain.server.state.fleet.reachable import lack_of_devices
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.run_checker import RunChecker
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.schedules import ScheduleStore
@@ -75,7 +75,7 @@ class Console:
         self.cloud = Deployment()
         self.executions = MemoryExecutions()
         self.sites = SiteStore(TableRows(self.cloud.table, "table"))
-        self.tickets = DynamoTickets(self.cloud.table, "table")
+        self.tickets = TicketStore(self.cloud.table, "table")
         self.stores = stores or replace(
             memory_stores(), runs=FakeVersions(), models=self.cloud.versions, sites=self.sites
         )

@@ -14,7 +14,7 @@ from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
 from edgetrain.server.api.rounds.add_update import add_update
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 from tests.helpers.fakes.updates import encode, specs_of
 
@@ -43,7 +43,7 @@ class Cloud:
     """The routes with real stores, and a clock that tests set."""
 
     rounds: Rounds
-    devices: DynamoDevices
+    devices: DeviceStore
     waiting: MemoryTasks
     clock: list[float]
     tokens: int = 0

@@ -37,7 +37,7 @@ from edgetrain.server.api.devices.enrol_device import enrol_device
 from edgetrain.server.api.devices.get_device_model import get_device_model
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.rounds.pacing import Pace
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.enrolling import enrol
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import Rollouts
@@ -189,7 +189,7 @@ class Deployment:
         self.table = MemoryTable()
         self.versions = FakeVersions()
         self.feedback = FakeFeedback()
-        self.devices = DynamoDevices(TableRows(self.table, "table"))
+        self.devices = DeviceStore(TableRows(self.table, "table"))
         self.publisher = Publisher(FakeKms(), "publisher")
         self.rollouts = Rollouts(self.devices, self.versions, self.publisher, self.clock)
         self.measures = Measures()

@@ -26,7 +26,7 @@ from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.services import EdgeServices, Services
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import Rollouts
 from edgetrain.server.state.fleet.sites import SiteStore
@@ -84,7 +84,7 @@ class Scheduled:
         self.now = datetime(2026, 3, 2, 3, tzinfo=UTC)
         self.table = MemoryTable()
         self.rows = TableRows(self.table, "table")
-        self.devices = DynamoDevices(self.rows)
+        self.devices = DeviceStore(self.rows)
         self.sites = SiteStore(self.rows)
         self.schedules = ScheduleStore(self.rows)
         self.stores = stores = replace(memory_stores(), sites=self.sites, devices=self.devices)

@@ -6,8 +6,8 @@ from typing import Any
 from edgetrain.contracts import Ticket
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.state.fleet.devices import DynamoDevices
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.contributions import Bucket, Contributors, MemoryTasks, create_state_table
@@ -43,11 +43,11 @@ def make_mixed(dynamodb: Any, table: str) -> Mixed:
         runs=Bucket(),
         models=Bucket(),
         state_table=DynamoStateTable(dynamodb, table),
-        tickets=DynamoTickets(dynamodb, table),
+        tickets=TicketStore(dynamodb, table),
     )
     made = Mixed(stores=stores)
     rounds = Rounds(stores.tickets, made.waiting, stores.models, stores.runs, now=made.clock)  # type: ignore[arg-type]
-    made.contributors = Contributors(rounds, DynamoDevices(TableRows(dynamodb, table)))
+    made.contributors = Contributors(rounds, DeviceStore(TableRows(dynamodb, table)))
     put_data(stores, clients=10)
     put_program(stores)
     return made

@@ -49,7 +49,7 @@ from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.invite_devices import invite_devices
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.enrolling import add_code
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.sites import SiteStore, waking
@@ -141,7 +141,7 @@ class Operator(Federation):
     lost: set[str] = field(default_factory=set)
 
     def connect(self, rows: TableRows) -> None:
-        self.devices = DynamoDevices(rows)
+        self.devices = DeviceStore(rows)
         self.publisher = Publisher(FakeKms(), "publisher")
         self.rows = SiteStore(rows)
         stores = self.stores

@@ -21,7 +21,7 @@ import skimage
 from edgetrain import keys
 from edgetrain.contracts import FileEntry, GoldenTest, Manifest
 from edgetrain.server.state.central.feedback import FeedbackStore
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.storage.base import write_record
 from edgetrain.storage.rows import TableRows
 from edgetrain.tasks.builtin import objects
@@ -131,7 +131,7 @@ def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
     connection = api.cloud.connection
     outputs = api.outputs
     dynamodb = connection.client("dynamodb")
-    fleet = DynamoDevices(TableRows(dynamodb, outputs.ledger_table))
+    fleet = DeviceStore(TableRows(dynamodb, outputs.ledger_table))
     feedback = FeedbackStore(dynamodb, outputs.ledger_table, api.cloud.federation.data)  # type: ignore[arg-type]
 
     for other in fleet.devices():  # devices of other tests, which the roll-out must not include

@@ -29,7 +29,7 @@ from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.server.operations.watch_fleet import watch_fleet
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from tests.helpers.cli.devices import cloud
 from tests.helpers.fakes.counts import build_counts, build_part
 from tests.helpers.fakes.devices import API, Deployment
@@ -449,7 +449,7 @@ def test_the_list_knows_when_a_device_asked_for_work_and_that_it_is_absent(edget
     device = cloud.devices.devices()[0].device
     later = datetime(2100, 1, 2, tzinfo=UTC)
     row = CheckIn(client=device, kind="device", availability=Availability(examples=9), seen_at=later.timestamp())
-    tickets = DynamoTickets(cloud.table, "table")
+    tickets = TicketStore(cloud.table, "table")
     tickets.check_in("objects", device, lambda _: row)
     assert {"healthy", later.isoformat()} <= {*edgetrain_("devices", "list").stdout.split()}
     tickets.check_in("objects", device, lambda _: row.model_copy(update={"is_absent": True}))

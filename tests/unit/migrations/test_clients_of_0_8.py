@@ -17,7 +17,7 @@ from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.server.api.rounds.contributions import Rounds
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.validation.private_defaults import find_dp_sgd
 from tests.helpers.api.contributing import START, Cloud
 from tests.helpers.devices.release_0_8 import CLIENT, STORED, check_fit, replay
@@ -42,7 +42,7 @@ def device(cloud, tmp_path) -> DeviceApi:
 def rounds(cloud):
     with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "state")
-        tickets = DynamoTickets(dynamodb, "state")
+        tickets = TicketStore(dynamodb, "state")
         routes = Rounds(tickets=tickets, waiting=MemoryTasks(), models=Bucket(), runs=Bucket(), now=lambda: START)
         yield Cloud(routes, cloud.devices, routes.waiting, [START])
 

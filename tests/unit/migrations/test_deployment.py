@@ -26,8 +26,8 @@ from edgetrain.migrations.deployment import running, stored_rows
 from edgetrain.migrations.deployment.catalogue import ACCESS, FORMAT, STEPS
 from edgetrain.server.api.http import Response
 from edgetrain.server.state.attempts import AttemptStore
-from edgetrain.server.state.fleet.devices import DynamoDevices
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.run_index import read_places
 from edgetrain.storage.base import read_record
 from edgetrain.storage.rows import TableRows, row_key
@@ -177,13 +177,13 @@ def test_todays_code_reads_all_of_it(table):
     assert migrate(table, models) == ()
     plain = MemoryTable(table.rows)
     rows = TableRows(plain, "table")
-    devices = DynamoDevices(rows)
+    devices = DeviceStore(rows)
     assert [row.device for row in devices.names.named("pump-00001eef")] == ["00001eef"]
     assert (
         len(devices.names.page_of_fleet("pump", limit=9)[0]) == len([*devices.task_devices.read_reporters("toy")]) == 5
     )
-    assert DynamoTickets(plain, "table").private_rounds.read("toy") == [{"run": 4}]
-    assert DynamoTickets(plain, "table").openings("toy") == ()
+    assert TicketStore(plain, "table").private_rounds.read("toy") == [{"run": 4}]
+    assert TicketStore(plain, "table").openings("toy") == ()
     assert {run: place.number for run, place in read_places(rows, ["run0", "run1"]).items()} == {"run0": 2, "run1": 1}
     assert devices.rollout("toy").number == 7
     assert [schedule.task for schedule in devices.schedules.schedules()] == ["toy"]

@@ -18,9 +18,9 @@ from edgetrain.migrations.deployment.stores import Stores
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.versions import read_version
 from edgetrain.server.rounds.verification.verify_run import verify_run
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import FakeKms, MemoryTable
@@ -52,8 +52,8 @@ class Stored:
     runs: MemoryStore
     models: MemoryStore
     state_table: DynamoStateTable
-    tickets: DynamoTickets
-    devices: DynamoDevices
+    tickets: TicketStore
+    devices: DeviceStore
 
 
 def unpack(number, folder):
@@ -98,7 +98,7 @@ def stored(request, tmp_path_factory):
     buckets = [fill_bucket(account / name) for name in ("data", "runs", "models")]
     running.begin(rows, "api", STEPS, "request", is_afresh=True)
     assert running.advance(Stores(rows, *buckets, Publisher(FakeKms(), "key"), print), "api", STEPS, "request")
-    tables = DynamoStateTable(table, "table"), DynamoTickets(table, "table"), DynamoDevices(rows)
+    tables = DynamoStateTable(table, "table"), TicketStore(table, "table"), DeviceStore(rows)
     return Stored(request.param, folder, *buckets, *tables)
 
 

@@ -28,7 +28,7 @@ from edgetrain.server.central.gathering import with_feedback
 from edgetrain.server.central.start_training import start_training
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.current_task import find_index, read_index, replace_index
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.storage.base import read_verified
 from edgetrain.storage.executions import Execution
 from edgetrain.storage.rows import TableRows
@@ -298,7 +298,7 @@ def test_the_state_that_a_client_has_kept_for_a_strategy_is_erased_with_it(feder
 
 
 def test_a_device_that_has_only_sent_counts_is_erased(federation):
-    devices = DynamoDevices(TableRows(MemoryTable(), "table"))
+    devices = DeviceStore(TableRows(MemoryTable(), "table"))
     for task, source in (("digits", "porch"), ("digits", "shed"), ("pumps", "porch")):
         part = build_part(build_counts())
         devices.monitoring.receive(

@@ -7,7 +7,7 @@ from botocore.stub import Stubber
 
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import TransientError
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.storage.rows import CHANGES, TableRows
 from tests.helpers.fakes.devices import MemoryTable
 
@@ -42,7 +42,7 @@ def test_a_write_whose_answer_was_lost_is_ones_own(rows: TableRows) -> None:
     """The client repeats the write, but a token is used only once. A repeated write reports the same success."""
     assert [rows.claim("P", "s", ROW) for _ in range(2)] == [True, True]
     assert [rows.add("P", "t", ROW) for _ in range(2)] == [True, False]
-    devices = DynamoDevices(rows)
+    devices = DeviceStore(rows)
     assert [devices.spend("d", "token", 1_800_000_000) for _ in range(2)] == [True, False]
 
 

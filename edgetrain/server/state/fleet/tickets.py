@@ -20,7 +20,7 @@ import random
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 
 from botocore.exceptions import ClientError
 
@@ -87,127 +87,6 @@ class Opened:
         return not self.closed and self.received < self.round.goal and now < self.round.deadline
 
 
-class TicketStore(Protocol):
-    """The tickets as the steps of a round and the API use them.
-    Each method raises `TransientError` if a retry may succeed.
-    """
-
-    @property
-    def pollers(self) -> Pollers:
-        """Return the sample of the clients that poll the API, from which the fleet's size is estimated."""
-        ...
-
-    @property
-    def private_rounds(self) -> PrivateRounds:
-        """Return the index of the clients that have taken part in the most private rounds, for privacy budgets."""
-        ...
-
-    # --- the registry
-
-    def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
-        """Replace a client's row by the result of `change`, which gets the stored row or None (`TableRows.change`).
-
-        The row expires unless it records updates, a suspension or spent privacy.
-        """
-        ...
-
-    def checked_in(self, task: str, client: str) -> CheckIn | None:
-        """Return a client's row, or None."""
-        ...
-
-    def all_checked_in(self, task: str) -> Iterator[CheckIn]:
-        """Yield the rows of all clients that have asked for work on this task."""
-        ...
-
-    def some_checked_in(self, task: str, clients: Iterable[str]) -> list[CheckIn]:
-        """Return the rows of these clients. Missing rows are left out."""
-        ...
-
-    def add_browser(self, person: str, client: str, now: float, until: float) -> int:
-        """Record a new browser of a person until the time `until`.
-
-        Return how many of the person's browsers are recorded now.
-        """
-        ...
-
-    # --- open rounds
-
-    def open(self, row: OpenRound) -> Opened:
-        """Open a round for devices.
-
-        A round that was open already keeps its secret and its numbers, and a closed one stays closed.
-        """
-        ...
-
-    def openings(self, task: str) -> tuple[Opened, ...]:
-        """Return a task's open rounds. The answer may be slightly out of date."""
-        ...
-
-    def opened(self, task: str, run_id: str) -> Opened | None:
-        """Return the run's latest open round, or None."""
-        ...
-
-    def take_seat(self, opened: Opened) -> bool:
-        """Reserve one more ticket; return False if there are no seats left."""
-        ...
-
-    def free_seat(self, row: OpenRound) -> None:
-        """Free the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
-        ...
-
-    def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """Count a round's freed seats again, by applying `count` to its tickets, and return the updated round.
-
-        Nothing is done if another request has begun a sweep since `opened` was read.
-        """
-        ...
-
-    def close(self, task: str, run_id: str, place: float) -> int:
-        """Close the round at this `OpenRound.place` for good: nothing more counts.
-
-        Return how many have counted (0 if the row is gone).
-        """
-        ...
-
-    # --- tickets
-
-    def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
-        """Return a ticket's row, or None. It lacks `seen_at`, which only `tickets` reads."""
-        ...
-
-    def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
-        """Return all tickets of a round and of its evaluation, sorted by client."""
-        ...
-
-    def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
-        """Store a ticket's row unless there is one, and return the stored row."""
-        ...
-
-    def change_ticket(
-        self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
-    ) -> TicketRow:
-        """Replace a ticket's row by the result of `change` (`TableRows.change`)."""
-        ...
-
-    def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
-        """Store `TicketRow.seen_at`, and return whether that has changed it.
-
-        It is stored next to the row's body, so a heartbeat does not fail `count`, which compares the body.
-        """
-        ...
-
-    def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
-        """Count an update atomically: the ticket gets its receipt, and the round one more update.
-
-        `checked` is the ticket's row as the caller has read it.
-        Return False if the round has enough updates, or is closed.
-
-        Raises:
-            TransientError: the ticket's row is no longer `checked`, or every attempt conflicted with another one.
-        """
-        ...
-
-
 class _Browser(Contract):
     """An empty row: only its existence matters."""
 
@@ -218,37 +97,50 @@ class _Secret(Contract):
     secret: str
 
 
-class DynamoTickets:
-    """`TicketStore` in LedgerTable."""
+class TicketStore:
+    """The tickets in DynamoDB, as the steps of a round and the API use them.
+
+    Each method raises `TransientError` if a retry may succeed.
+    """
 
     def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
         self._client = client
         self._table = table
         self._sleep = sleep
         self._rows = TableRows(client, table)
+        #: The sample of the clients that poll the API, from which the fleet's size is estimated.
         self.pollers = Pollers(self._rows)
+        #: The index of the clients that have taken part in the most private rounds, for privacy budgets.
         self.private_rounds = PrivateRounds(self._rows)
 
     # --- the registry
 
     def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
-        """See `TicketStore`."""
+        """Replace a client's row by the result of `change`, which gets the stored row or None (`TableRows.change`).
+
+        The row expires unless it records updates, a suspension or spent privacy.
+        """
         return self._rows.change(row_keys.dynamo_check_ins(task), client, CheckIn, change, until=_expiry)
 
     def checked_in(self, task: str, client: str) -> CheckIn | None:
-        """See `TicketStore`."""
+        """Return a client's row, or None."""
         return self._rows.get(row_keys.dynamo_check_ins(task), client, CheckIn)
 
     def all_checked_in(self, task: str) -> Iterator[CheckIn]:
-        """See `TicketStore`."""
+        """Yield the rows of all clients that have asked for work on this task."""
         return self._rows.all(row_keys.dynamo_check_ins(task), CheckIn)
 
     def some_checked_in(self, task: str, clients: Iterable[str]) -> list[CheckIn]:
-        """See `TicketStore`."""
+        """Return the rows of these clients. Missing rows are left out."""
         return self._rows.get_many([(row_keys.dynamo_check_ins(task), client) for client in clients], CheckIn)
 
     def add_browser(self, person: str, client: str, now: float, until: float) -> int:
-        """See `TicketStore`. DynamoDB deletes expired rows up to two days late, so they are filtered out here."""
+        """Record a new browser of a person until the time `until`.
+
+        Return how many of the person's browsers are recorded now.
+
+        DynamoDB deletes expired rows up to two days late, so they are filtered out here.
+        """
         partition = row_keys.dynamo_person(person)
         # A browser that is recorded already is not added again.
         self._rows.add(partition, client, _Browser(), expires_at=until)
@@ -257,7 +149,10 @@ class DynamoTickets:
     # --- open rounds
 
     def open(self, row: OpenRound) -> Opened:
-        """See `TicketStore`."""
+        """Open a round for devices.
+
+        A round that was open already keeps its secret and its numbers, and a closed one stays closed.
+        """
         partition = row_keys.dynamo_open(row.task)
         until = row.deadline + KEPT_SECONDS
         restored = self._restore(row)
@@ -308,7 +203,7 @@ class DynamoTickets:
         return Opened(row.model_copy(update={"secret": first.secret}), len(tickets), received, closed=False)
 
     def openings(self, task: str) -> tuple[Opened, ...]:
-        """See `TicketStore`.
+        """Return a task's open rounds. The answer may be slightly out of date.
 
         The query is not strongly consistent, which halves its price. A client that misses a round asks again.
         """
@@ -316,12 +211,12 @@ class DynamoTickets:
         return tuple(map(_opened, items))
 
     def opened(self, task: str, run_id: str) -> Opened | None:
-        """See `TicketStore`."""
+        """Return the run's latest open round, or None."""
         item = self._rows.item(row_keys.dynamo_open(task), run_id)
         return None if item is None else _opened(item)
 
     def take_seat(self, opened: Opened) -> bool:
-        """See `TicketStore`."""
+        """Reserve one more ticket; return False if there are no seats left."""
         row = opened.round
         return self._update(
             row.task,
@@ -332,12 +227,14 @@ class DynamoTickets:
         )
 
     def free_seat(self, row: OpenRound) -> None:
-        """See `TicketStore`."""
+        """Free the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
         values = {":one": {"N": "1"}, ":round": {"N": str(row.place)}}
         self._update(row.task, row.run_id, "ADD #freed :one", values, condition="#round = :round")
 
     def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
-        """See `TicketStore`.
+        """Count a round's freed seats again, by applying `count` to its tickets, and return the updated round.
+
+        Nothing is done if another request has begun a sweep since `opened` was read.
 
         A sweep counts from scratch, so it corrects a seat that was freed twice, or whose client has come back.
         """
@@ -363,7 +260,10 @@ class DynamoTickets:
         return replace(opened, freed=freed, swept_at=now)
 
     def close(self, task: str, run_id: str, place: float) -> int:
-        """See `TicketStore`."""
+        """Close the round at this `OpenRound.place` for good: nothing more counts.
+
+        Return how many have counted (0 if the row is gone).
+        """
         self._update(
             task,
             run_id,
@@ -390,28 +290,31 @@ class DynamoTickets:
     # --- tickets
 
     def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
-        """See `TicketStore`."""
+        """Return a ticket's row, or None. It lacks `seen_at`, which only `tickets` reads."""
         return self._rows.get(row_keys.dynamo_tickets(run_id, round_number), ticket, TicketRow)
 
     def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
-        """See `TicketStore`."""
+        """Return all tickets of a round and of its evaluation, sorted by client."""
         rows = map(_ticket, self._rows.items(row_keys.dynamo_tickets(run_id, round_number)))
         return sorted(rows, key=lambda row: row.client)
 
     def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
-        """See `TicketStore`."""
+        """Store a ticket's row unless there is one, and return the stored row."""
         is_new = self._rows.add(row_keys.dynamo_tickets(run_id, round_number), ticket, row)
         return row if is_new else self.ticket(run_id, round_number, ticket) or row
 
     def change_ticket(
         self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
     ) -> TicketRow:
-        """See `TicketStore`."""
+        """Replace a ticket's row by the result of `change` (`TableRows.change`)."""
         partition = row_keys.dynamo_tickets(run_id, round_number)
         return self._despite_conflicts(lambda: self._rows.change(partition, ticket, TicketRow, change))
 
     def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
-        """See `TicketStore`."""
+        """Store `TicketRow.seen_at`, and return whether that has changed it.
+
+        It is stored next to the row's body, so a heartbeat does not fail `count`, which compares the body.
+        """
         # Without `attribute_exists`, the update would create a row for an unknown ticket.
         return self._despite_conflicts(
             lambda: self._rows.update_item(
@@ -425,7 +328,14 @@ class DynamoTickets:
         )
 
     def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
-        """See `TicketStore`."""
+        """Count an update atomically: the ticket gets its receipt, and the round one more update.
+
+        `checked` is the ticket's row as the caller has read it.
+        Return False if the round has enough updates, or is closed.
+
+        Raises:
+            TransientError: the ticket's row is no longer `checked`, or every attempt conflicted with another one.
+        """
         items = self._counting(opened, ticket, checked, receipt)
 
         def transact() -> None:

@@ -10,7 +10,7 @@ from edgetrain.common.p256 import new_key
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.aws import fake_dynamodb
@@ -34,7 +34,7 @@ def empty() -> Iterator[Operator]:
             runs=Bucket(),
             models=Bucket(),
             state_table=DynamoStateTable(dynamodb, "ledger"),
-            tickets=DynamoTickets(dynamodb, "ledger"),
+            tickets=TicketStore(dynamodb, "ledger"),
             sites=SiteStore(rows),
             keeper=Keeper(new_key(), MemoryAnswers()),
         )

@@ -34,8 +34,8 @@ from edgetrain.server.api.rounds.add_update import add_update
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import NEW_SECONDS, get_next_task
 from edgetrain.server.api.runs.list_tasks import list_tasks
-from edgetrain.server.state.fleet.devices import DynamoDevices
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.storage.rows import TableRows, row_key
 from tests.helpers.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
 from tests.helpers.api.openapi import schema_of
@@ -62,13 +62,13 @@ def cloud(dynamodb: Any, request: pytest.FixtureRequest) -> Cloud:
     clock = [START]
     waiting = MemoryTasks()
     rounds = Rounds(
-        tickets=DynamoTickets(dynamodb, table),
+        tickets=TicketStore(dynamodb, table),
         waiting=waiting,
         models=Bucket(),
         runs=Bucket(),
         now=lambda: clock[0],
     )
-    return Cloud(rounds, DynamoDevices(TableRows(dynamodb, table)), waiting, clock)
+    return Cloud(rounds, DeviceStore(TableRows(dynamodb, table)), waiting, clock)
 
 
 def refused(call: Callable[[], object]) -> str:

@@ -12,7 +12,7 @@ from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.declare_site import declare_site
 from edgetrain.server.api.devices.get_site_work import get_site_work
 from edgetrain.server.api.devices.remove_site import remove_site
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.contributing import EVENTS
@@ -36,7 +36,7 @@ def status_of(name: str, route: Route) -> int:
 def test_the_golden_events_follow_one_another() -> None:
     rows = TableRows(MemoryTable(), "ledger")
     sites = SiteStore(rows)
-    devices = DynamoDevices(rows)
+    devices = DeviceStore(rows)
     rounds = SimpleNamespace(now=NOW.timestamp, waiting=None)
     sent = event_of("add_site_answer")
     answer = json.loads(sent["body"])

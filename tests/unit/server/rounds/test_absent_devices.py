@@ -19,7 +19,7 @@ from edgetrain.server.api.runs.watched_rounds import WatchedRounds
 from edgetrain.server.rounds.invite_devices import invite_devices
 from edgetrain.server.rounds.participants.base import CollectedUpdates
 from edgetrain.server.rounds.participants.devices import Devices
-from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.contributing import BROWSER
 from tests.helpers.fakes.aws import fake_dynamodb
@@ -37,7 +37,7 @@ def fleet() -> Iterator[Mixed]:
     """Return a federation whose three devices have asked for work."""
     with fake_dynamodb() as dynamodb:
         mixed = make_mixed(dynamodb, "ledger")
-        devices = DynamoDevices(TableRows(dynamodb, "ledger"))
+        devices = DeviceStore(TableRows(dynamodb, "ledger"))
         mixed.stores = replace(mixed.stores, devices=devices, keeper=Keeper(new_key(), MemoryAnswers()))
         for place in PLACES:
             row = DeviceRow(device=f"d-{place}", name=place, public_key="key", enrolled_at="today")

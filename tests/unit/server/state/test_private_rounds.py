@@ -12,7 +12,7 @@ from edgetrain.errors import TransientError
 from edgetrain.federated.privacy.budgets import list_charged_uses
 from edgetrain.migrations.deployment.running import retire
 from edgetrain.server.state.fleet import private_rounds
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.privacy_budgets import charged_devices
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import Deployment
@@ -35,7 +35,7 @@ def table():
 def tickets(table, monkeypatch):
     monkeypatch.setattr(limits, "SAMPLED_DEVICES", 10)
     migrate(table)
-    return DynamoTickets(table, "table")
+    return TicketStore(table, "table")
 
 
 def charge(tickets, seed, *, is_indexed):

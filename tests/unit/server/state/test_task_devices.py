@@ -16,7 +16,7 @@ from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.server.state.fleet.removals import revoke_device
 from edgetrain.server.state.fleet.task_devices import DeviceCount
-from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.privacy_budgets import charged_devices
 from tests.helpers.fakes.fleets import Fleet
 from tests.helpers.fakes.migration import migrate
@@ -113,7 +113,7 @@ def measure_reads(size):
     reads["name"] = fleet.count_reads(lambda: fleet.devices.names.named("n1"))
     for device in ids:
         fleet.ask_for_work(device)
-    tickets = DynamoTickets(fleet.table, "table")
+    tickets = TicketStore(fleet.table, "table")
     busy = tickets.check_in("objects", max(ids), lambda row: row.charged("run", 1).charged("run", 2))
     tickets.private_rounds.add("objects", [busy.rounds_by_run])
     share = RunShare(run_id="run", rounds=9, noise_multiplier=1, sampling_probability=1, clients="devices")
