@@ -17,7 +17,6 @@ EXCEPTIONS = {
     "sdk/cloud/connection.py": {"embedded"},
     "datasets/option_fields.py": {"given"},
     "sdk/runs/methods.py": {"training"},
-    "sdk/detection/boxes.py": {"annotated", "detected"},
     "sdk/feedback/documents.py": {"of"},
     "sdk/runs/trainings.py": {"ended"},
     "inputs/tables/columns.py": {"encoded", "of_json"},
