@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from edgetrain.contracts import DeviceRow
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import Outputs, read_outputs, require
+from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
 from edgetrain.server.state.central.feedback import FeedbackStore
 from edgetrain.server.state.changes import ChangeStore
-from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.sites import SiteStore
-from edgetrain.server.state.fleet.tickets import DynamoTickets, TicketStore
+from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.mask_keeper import DeployedKeeper
 from edgetrain.server.state.quotas import concurrency_quota
 from edgetrain.server.state.state_table import DynamoStateTable, StateTable
@@ -62,30 +62,6 @@ class Federation:
     changes: ChangeStore | None = None
 
 
-@dataclass(frozen=True)
-class Registry:
-    """The model registry: ModelsBucket with the published versions, and the state table, which numbers them."""
-
-    models: ObjectStore
-    state_table: StateTable
-
-
-def connect_registry(connection: Connection) -> Registry:
-    """Connect to the model registry of a deployment, which may lack the rest of a federation.
-
-    Raises:
-        CloudNotRunning: the endpoint does not respond.
-        NotDeployed: the storage stack is not deployed.
-    """
-    flat = read_outputs(connection)
-    # "the storage is" begins the error's sentence about what is not deployed.
-    require(flat, ("ModelsBucket", "LedgerTable"), "the storage is", connection)
-    return Registry(
-        models=S3ObjectStore(connection.client("s3"), flat["ModelsBucket"]),
-        state_table=DynamoStateTable(connection.client("dynamodb"), flat["LedgerTable"]),
-    )
-
-
 def connect(connection: Connection) -> Federation:
     """Connect to the federation of a deployment.
 
@@ -105,14 +81,14 @@ def connect(connection: Connection) -> Federation:
         runs=S3ObjectStore(s3, outputs.runs_bucket),
         models=S3ObjectStore(s3, outputs.models_bucket),
         state_table=DynamoStateTable(dynamodb, outputs.ledger_table),
-        tickets=DynamoTickets(dynamodb, outputs.ledger_table),
+        tickets=TicketStore(dynamodb, outputs.ledger_table),
         executions=StepFunctionsExecutions(connection.client("stepfunctions"), outputs.state_machine_arn),
         is_local=connection.is_local,
         concurrency_quota=lambda: concurrency_quota(connection.client("lambda")),
         sites=SiteStore(rows),
         changes=ChangeStore(rows),
-        devices=DynamoDevices(rows),
-        enrolled=DynamoDevices(rows).enrolled,
+        devices=DeviceStore(rows),
+        enrolled=DeviceStore(rows).enrolled,
         feedback=FeedbackStore(dynamodb, outputs.ledger_table, data),
         keeper=DeployedKeeper(connection.client("lambda"), flat["MaskKeeper"]) if "MaskKeeper" in flat else None,
     )
