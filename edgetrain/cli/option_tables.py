@@ -17,7 +17,7 @@ A declaration has the form `Annotated[int | None, Option(...)]`. `list_types` re
 """
 
 import inspect
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable
 from enum import Enum
 from functools import wraps
 from pathlib import Path
@@ -106,7 +106,8 @@ def with_run_options(*names: str) -> Callable[[Command], Command]:
     def select_set(**values: Any) -> dict[str, Any]:
         return {name: value for name, value in values.items() if is_set(name, value)}
 
-    return lambda command: _replace_parameter(command, "run_options", annotations, select_set)
+    options = [_make_parameter(name, annotation) for name, annotation in annotations.items()]
+    return lambda command: replace_parameter(command, "run_options", options, select_set)
 
 
 def read_input(file: Path | None) -> dict[str, Any]:
@@ -117,18 +118,19 @@ def read_input(file: Path | None) -> dict[str, Any]:
 
 
 def _add_data_options(command: Command, names: Iterable[str]) -> Command:
-    return _replace_parameter(command, "options", {name: DATA_ANNOTATIONS[name] for name in names}, DataOptions)
+    options = [_make_parameter(name, DATA_ANNOTATIONS[name]) for name in names]
+    return replace_parameter(command, "options", options, DataOptions)
 
 
-def _replace_parameter(
-    command: Command, replaced: str, annotations: Mapping[str, Any], combine: Callable[..., Any]
+def replace_parameter(
+    command: Command, replaced: str, options: Collection[inspect.Parameter], combine: Callable[..., Any]
 ) -> Command:
-    """Return the command with one option for each of the `annotations`, in place of one of its parameters.
+    """Return the command with a group of options in place of one of its parameters.
 
     Args:
         command: The command's function.
         replaced: The name of that parameter.
-        annotations: The declaration of each option, by its name in Python.
+        options: The group's options, in the form that Typer reads.
         combine: Gets the options' values as keywords, and returns the value of the replaced parameter.
     """
 
@@ -136,14 +138,14 @@ def _replace_parameter(
     def run(**values: Any) -> None:
         # Typer passes every option as a keyword. The group's values are taken out, and the others are the command's
         # own.
-        combined = combine(**{name: values.pop(name, None) for name in annotations})
+        combined = combine(**{option.name: values.pop(option.name, option.default) for option in options})
         command(**{replaced: combined}, **values)
 
     signature = inspect.signature(command)
-    parameters = []
+    parameters: list[inspect.Parameter] = []
     for parameter in signature.parameters.values():
         if parameter.name == replaced:
-            parameters += [_make_parameter(name, annotation) for name, annotation in annotations.items()]
+            parameters += options
         else:
             parameters.append(parameter)
     run.__signature__ = signature.replace(parameters=parameters)  # type: ignore[attr-defined]  # Typer reads it

@@ -15,25 +15,9 @@ import typer
 from edgetrain import limits
 from edgetrain.cli import console
 from edgetrain.cli.commands.device_run import run
-from edgetrain.cli.device_options import (
-    AllowCode,
-    Api,
-    Delta,
-    Folder,
-    MaskKeeper,
-    MaxEpsilon,
-    NoMetrics,
-    OnlyWhen,
-    Permissions,
-    Policy,
-    Rounds,
-    Sources,
-    TestRecent,
-    choose_terms,
-)
+from edgetrain.cli.device_options import Api, Folder, TrainingOptions, choose_terms, with_training_options
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
-from edgetrain.cli.options import Cores
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.outcomes import describe_contribution
 from edgetrain.errors import UsageError
@@ -113,6 +97,7 @@ def forget_training(
 
 
 @group.command()
+@with_training_options
 def train(
     *,
     data: Annotated[
@@ -130,7 +115,6 @@ def train(
         ),
     ] = None,
     task: Annotated[str, typer.Option("--task", help="The task to train.")] = "digits",
-    rounds: Rounds = None,
     once: Annotated[bool, typer.Option("--once", help="Ask for work once, train if there is any, and exit.")] = False,
     every: Annotated[
         float | None,
@@ -140,30 +124,20 @@ def train(
             show_default=f"{limits.IDLE_PAUSE_SECONDS}; up to {limits.MAX_SLEEP_SECONDS} in an idle fleet",
         ),
     ] = None,
-    only_when: OnlyWhen = None,
-    cores: Cores = None,
-    mask_keeper: MaskKeeper = None,
-    max_epsilon: MaxEpsilon = None,
-    delta: Delta = None,
-    allow_code: AllowCode = None,
-    policy: Policy = None,
-    no_metrics: NoMetrics = False,
-    test_recent: TestRecent = None,
-    sources: Sources = None,
+    training: TrainingOptions,
     api: Api = None,
     folder: Folder = None,
 ) -> None:
     """Take part in a federation: train its model on your own examples, which stay on this machine."""
     from edgetrain.clients.device.http import UrllibHttp
-    from edgetrain.clients.device.starting import open_participant
+    from edgetrain.clients.device.starting import open_training
     from edgetrain.sdk.data.s3_copies import S3Copies
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")
     # The terms are what the device's owner allows a run to do with the examples. They come from the single options or
     # from the policy's file, which may also name the folder in place of `--data`.
-    permissions = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources)
-    place, terms = choose_terms(task, data, permissions, "--data")
+    place, terms = choose_terms(task, data, training, "--data")
     copies = S3Copies(console)
     examples = copies.follow(place, is_examples=True)
     with (
@@ -171,22 +145,21 @@ def train(
         suppress(KeyboardInterrupt),  # a device may leave at any time: the round continues without it
         closing(copies),
         copies.keep_current(every),
-        open_participant(
+        open_training(
             choose_folder(folder),
-            task,
             examples,
+            terms,
             api=api,
-            only_when=only_when or (),
-            cores=cores,
+            only_when=training.only_when or (),
+            cores=training.cores,
             every=every,
-            terms=terms,
+            rounds=training.rounds,
+            once=once,
+            also_answers=False,
             http=UrllibHttp(),
             # `tell` receives the outcome of each round, and `say` all other messages.
             tell=lambda done: console.result(describe_contribution(done)),
             say=console.note,
-        ) as participant,
+        ) as take_part,
     ):
-        if once:
-            participant.once()
-        else:
-            participant.run(rounds)
+        take_part()

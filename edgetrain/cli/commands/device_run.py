@@ -8,6 +8,7 @@ in runs, and with `--personal` it adapts each version to its own examples; both 
 import os
 import sys
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, cast
 
@@ -15,25 +16,9 @@ import typer
 
 from edgetrain import limits
 from edgetrain.cli import console
-from edgetrain.cli.device_options import (
-    AllowCode,
-    Api,
-    Delta,
-    Folder,
-    MaskKeeper,
-    MaxEpsilon,
-    NoMetrics,
-    OnlyWhen,
-    Permissions,
-    Policy,
-    Rounds,
-    Sources,
-    TestRecent,
-    choose_terms,
-)
+from edgetrain.cli.device_options import Api, Folder, TrainingOptions, choose_terms, with_training_options
 from edgetrain.cli.interrupts import signals_call, signals_interrupt
 from edgetrain.cli.option_tables import with_notation_options
-from edgetrain.cli.options import Cores
 from edgetrain.clients.device.home import choose_folder
 from edgetrain.clients.device.outcomes import describe_contribution
 from edgetrain.datasets.options import DataOptions
@@ -45,8 +30,9 @@ if TYPE_CHECKING:
     from edgetrain.clients.device.sharing import Sharing
 
 
-# The decorator replaces the parameter `options` by the options that describe how a table's cells are written.
+# The first decorator replaces the parameter `options` by the options that describe how a table's cells are written.
 @with_notation_options
+@with_training_options
 def run(
     *,
     task: Annotated[str, typer.Option("--task", help="The task whose model to run.")] = "objects",
@@ -203,17 +189,7 @@ def run(
             show_default=False,
         ),
     ] = None,
-    rounds: Rounds = None,
-    only_when: OnlyWhen = None,
-    cores: Cores = None,
-    mask_keeper: MaskKeeper = None,
-    max_epsilon: MaxEpsilon = None,
-    delta: Delta = None,
-    allow_code: AllowCode = None,
-    policy: Policy = None,
-    no_metrics: NoMetrics = False,
-    test_recent: TestRecent = None,
-    sources: Sources = None,
+    training: TrainingOptions,
     options: DataOptions,
 ) -> None:
     """Run the newest model version, and print a line of JSON for each row, array, image or window.
@@ -272,14 +248,13 @@ def run(
         excluded=excluded,
     )
     keep_options = KeepOptions.parse(keep, keep_mb, camera or input_)
-    allowed = Permissions(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent, sources)
     day_seconds = round(parse_duration(count_every, "--count-every", at_least=1))
     sharing = None
     if share_counts:
-        sharing = _choose_sharing(task, allowed)
+        sharing = _choose_sharing(task, training)
         # A policy without a folder to train on is only for the counts. It is dropped, so that it starts no training.
         if data is None and sharing.terms.rules.data is None:
-            allowed = allowed._replace(policy=None)
+            training = replace(training, policy=None)
         if not resume and any(place and os.path.isdir(place) for place in (input_, camera)):  # noqa: PTH112 (may be a long URL)
             raise UsageError(
                 "with --share-counts, each start would count the folder anew, "
@@ -291,33 +266,33 @@ def run(
         trained_on = None
         personal_options = None
         # A policy may name the folder to train on, so it starts a training even without `--train`.
-        if data is None and allowed.policy is None:
+        if data is None and training.policy is None:
             # These two options also apply to the training of a personal model.
-            limited: dict[str, object] = {} if personal else {"only_when": only_when, "cores": cores}
-            _refuse_without_training(rounds=rounds, **limited, **allowed._asdict())
+            _refuse_without_training(replace(training, only_when=None, cores=None) if personal else training)
         elif source is not None and source.ends_by_itself and not once:
             raise UsageError("--input is a file, whose end would end the training at once: add --once, or use a folder")
         else:
-            place, terms = choose_terms(task, data, allowed, "--train")
+            place, terms = choose_terms(task, data, training, "--train")
             trained_on = copies.follow(place, is_examples=True), terms
-            training = open_training(
+            participation = open_training(
                 home,
                 *trained_on,
                 api=api,
-                only_when=only_when or (),
-                cores=cores,
+                only_when=training.only_when or (),
+                cores=training.cores,
                 every=every,
-                rounds=rounds,
+                rounds=training.rounds,
                 once=once,
+                also_answers=True,
                 http=UrllibHttp(),
                 tell=lambda done: say(describe_contribution(done)),
                 say=say,
             )
-            take_part = opened.enter_context(training)
+            take_part = opened.enter_context(participation)
         if personal:
             given = None if examples is None else copies.follow(parse_place(examples), is_examples=True)
             personal_options = choose_personal_options(
-                home, task, trained_on, given, only_when=only_when or (), cores=cores, every=every
+                home, task, trained_on, given, only_when=training.only_when or (), cores=training.cores, every=every
             )
         with (
             copies.keep_current(every),
@@ -365,7 +340,7 @@ def run(
     runner.check_answered(once=once)
 
 
-def _choose_sharing(task: str, allowed: Permissions) -> "Sharing":
+def _choose_sharing(task: str, allowed: TrainingOptions) -> "Sharing":
     """Return the terms on which counts leave, or raise `UsageError` if the other options or the policy forbid them."""
     from edgetrain.clients.device.sharing import Sharing
     from edgetrain.clients.device.terms import terms_of_options
@@ -377,9 +352,9 @@ def _choose_sharing(task: str, allowed: Permissions) -> "Sharing":
     return Sharing(read_device_terms(allowed.policy, task, no_metrics=allowed.no_metrics))
 
 
-def _refuse_without_training(**options: object) -> None:
+def _refuse_without_training(options: TrainingOptions) -> None:
     """Raise `UsageError` if one of these options, which only training uses, is set."""
-    for name, value in options.items():
+    for name, value in vars(options).items():
         if value is not None and value is not False and value != []:
             raise UsageError(f"--{name.replace('_', '-')} is for training: expected --train DIR, too")
 

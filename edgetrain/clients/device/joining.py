@@ -2,7 +2,7 @@
 
 `Participant` decides when to ask and when to stop. `Trainer` (in `training.py`) does the work of each ticket.
 
-`starting.py` builds the `Participant`, and `edgetrain device train` calls its `run` or `once`.
+`starting.py` builds the `Participant`, and calls its `run` or `once`.
 
 A *ticket* is the API's offer of one piece of work: to train in a round, or, in an *evaluation*, only to measure a run's
 final model. The *owner* runs the device. The owner's *terms* (`terms.py`) say what the device may do and send, and come

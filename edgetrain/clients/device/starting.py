@@ -1,8 +1,8 @@
 """Assemble a device's parts from its folder, for the commands and for the Python API.
 
 The folder has the device's identity, and two folders for each task: `tasks/TASK` for answering (`open_device`), and
-`training/TASK` for training (`open_participant`, `open_training`). Each has its own lock, so one process can answer
-while another trains, but no two can do the same job.
+`training/TASK` for training (`open_training`). Each has its own lock, so one process can answer while another trains,
+but no two can do the same job.
 """
 
 import errno
@@ -44,7 +44,7 @@ from edgetrain.clients.device.personalising import Personaliser, PersonalOptions
 from edgetrain.clients.device.queue import Queue
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.sharing import Sharing
-from edgetrain.clients.device.terms import Terms, check_task, terms_of_options
+from edgetrain.clients.device.terms import Terms, check_task
 from edgetrain.clients.device.training import RETRY_SECONDS, Contribution, Trainer
 from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.device.watching import Watcher
@@ -230,80 +230,55 @@ def _keeper(keep: KeepOptions, task_folder: Path, locks: ExitStack, say: Callabl
 
 
 @contextmanager
-def open_participant(
+def open_training(
     folder: Path,
-    task: str,
     data: Path,
+    terms: Terms,
     *,
-    api: str | None,
-    only_when: Collection[Condition],
+    api: str | None = None,
+    only_when: Collection[Condition] = (),
     every: float | None = None,
-    terms: Terms | None = None,
     cores: int | None = None,
+    rounds: int | None = None,
+    once: bool = False,
+    also_answers: bool,
     http: Http,
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
-) -> Iterator[Participant]:
-    """Open a device as a client that trains a task, and lock that task's training meanwhile.
+) -> Iterator[Callable[..., None]]:
+    """Lock a task's training, and yield a function that takes part in its rounds.
 
     Args:
         folder: the device's folder.
-        task: the task's name.
         data: the folder with the examples.
+        terms: the task, and what the owner allows.
         api: a URL that replaces the one stored at enrolment.
         only_when: the conditions that must hold for the device to train.
         every: the seconds between requests for work.
-        terms: what the owner allows; by default the terms of a command without options.
         cores: the most cores to use. The terms may allow fewer, and the default is all.
+        rounds: the function ends after this many rounds, over all its calls.
+        once: whether the function ends after one request for work.
+        also_answers: whether the process answers input, too. The examples are then not read here, but by each call of
+            the function. `Background` calls it again after a failure, so the folder may be empty or invalid at first.
         http: makes the requests.
         tell: receives the outcome of each round.
         say: receives messages for people.
 
     Raises:
         UsageError: a setting is invalid, or the task is already being trained from this folder.
-        DataFileInvalid: the examples are invalid.
         DeviceNotEnrolled: the folder has no identity.
+        DataFileInvalid: the examples are invalid. With `also_answers`, the function raises this and the next error.
         DeviceLedgerUnusable: there is a limit, and the folder's ledger is damaged.
     """
-    terms = terms or terms_of_options(task)
-    check_cores(cores)
-    examples = _examples(data, terms, cores, say)
-    with _claim_task(folder, task, data, terms.rules.read, api, http, say) as client:
-        say(_cores_used(terms, cores))
-        yield _participant(
-            folder, client, examples, terms, only_when=only_when, every=every, cores=cores, tell=tell, say=say
-        )
-
-
-@contextmanager
-def open_training(
-    folder: Path,
-    data: Path,
-    terms: Terms,
-    *,
-    api: str | None,
-    only_when: Collection[Condition],
-    every: float | None = None,
-    cores: int | None = None,
-    rounds: int | None,
-    once: bool,
-    http: Http,
-    tell: Callable[[Contribution], None],
-    say: Callable[[str], None],
-) -> Iterator[Callable[..., None]]:
-    """Lock a task's training, and yield a function that reads the examples and takes part in rounds.
-
-    Unlike `open_participant`, this reads no examples yet. `Background` calls the function again after a failure, so the
-    folder may be empty or invalid at first. The function ends after `rounds` rounds over all its calls, or with `once`
-    after one request for work. The other arguments are those of `open_participant`.
-
-    Raises:
-        UsageError: `data` does not exist, or see `open_participant`.
-            Invalid examples and ledgers are raised by the function.
-    """
-    if not data.exists():
+    if also_answers and not data.exists():
         raise UsageError(f"{data} does not exist: expected the folder for your examples, which may still be empty")
     check_cores(cores)
+    # A process that answers passes its interval for new versions, which may be long. Requests for work are at least as
+    # frequent as those of an awake device.
+    if also_answers and every:
+        every = min(every, limits.IDLE_PAUSE_SECONDS)
+    client = DeviceApi(*load_enrolment(folder, terms.task, api), http, transfers=Transfers(http, say))
+    migrate_device(folder)
     done = 0
 
     def count(contribution: Contribution) -> None:
@@ -311,92 +286,50 @@ def open_training(
         done += not contribution.is_evaluation
         tell(contribution)
 
-    def train(sleep: Sleep = time.sleep) -> None:
-        examples = _examples(data, terms, cores, say)
-        participant = _participant(
-            folder,
-            client,
-            examples,
-            terms,
+    def create_participant(sleep: Sleep) -> Participant:
+        examples = _read_examples(data, terms, cores, say)
+        skip_greeting()
+        trainer = Trainer(client, examples, terms, load_program, folder=folder, cores=cores, sleep=sleep)
+        spent = trainer.describe_spending()
+        check_limit(folder, terms.task, has_limit=spent is not None)
+        if spent is not None:
+            say(spent)
+        return Participant(
+            api=client,
+            data=examples,
+            trainer=trainer,
+            machine=Machine(),
             only_when=only_when,
-            # `device run` passes its interval for new versions, which may be long. Requests for work are at least as
-            # frequent as those of an awake device.
-            every=every and min(every, limits.IDLE_PAUSE_SECONDS),
-            cores=cores,
+            every=every,
             tell=count,
             say=say,
+            pauses=Pauses(RETRY_SECONDS),
             sleep=sleep,
         )
+
+    def take_part(sleep: Sleep = time.sleep) -> None:
+        participant = prepared or create_participant(sleep)
         if once:
             participant.once()
         else:
             participant.run(None if rounds is None else rounds - done)
 
-    with _claim_task(folder, terms.task, data, terms.rules.read, api, http, say) as client:
-        say(_cores_used(terms, cores))
-        yield train
+    training_folder = folder / "training" / terms.task
+    training_folder.mkdir(parents=True, exist_ok=True)
+    with alone(training_folder / "lock", f"task {terms.task} is being trained"):
+        say(f"training uses {cores_in_words(cores, terms.policy.cores)}")
+        prepared = None if also_answers else create_participant(time.sleep)
+        # This records the folder of the data, so that `--keep` cannot store uncorrected examples there.
+        claim_for_training(data, training_folder, Disk(), terms.rules.read)
+        yield take_part
 
 
-def _cores_used(terms: Terms, cores: int | None) -> str:
-    return f"training uses {cores_in_words(cores, terms.policy.cores)}"
-
-
-def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
+def _read_examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
     # An allowed trainer may read the files itself, unless its source has shown that it takes arrays.
     may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
     cores = usable_cores(cores, terms.policy.cores)
     return DataFolder(
         data, say, terms.rules.read, has_policy=terms.home is not None, may_be_own=may_be_own, cores=cores
-    )
-
-
-@contextmanager
-def _claim_task(
-    folder: Path, task: str, data: Path, settings: SiteData, api: str | None, http: Http, say: Callable[[str], None]
-) -> Iterator[DeviceApi]:
-    """Lock the task's training, and yield the device's client of the API.
-
-    It also records the folder of the data, so that `--keep` cannot store uncorrected examples there.
-    """
-    client = DeviceApi(*load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
-    migrate_device(folder)
-    training_folder = folder / "training" / task
-    training_folder.mkdir(parents=True, exist_ok=True)
-    with alone(training_folder / "lock", f"task {task} is being trained"):
-        claim_for_training(data, training_folder, Disk(), settings)
-        yield client
-
-
-def _participant(
-    folder: Path,
-    client: DeviceApi,
-    examples: DataFolder,
-    terms: Terms,
-    *,
-    only_when: Collection[Condition],
-    every: float | None = None,
-    cores: int | None,
-    tell: Callable[[Contribution], None],
-    say: Callable[[str], None],
-    sleep: Sleep = time.sleep,
-) -> Participant:
-    skip_greeting()
-    trainer = Trainer(client, examples, terms, load_program, folder=folder, cores=cores, sleep=sleep)
-    spent = trainer.describe_spending()
-    check_limit(folder, terms.task, has_limit=spent is not None)
-    if spent is not None:
-        say(spent)
-    return Participant(
-        api=client,
-        data=examples,
-        trainer=trainer,
-        machine=Machine(),
-        only_when=only_when,
-        every=every,
-        tell=tell,
-        say=say,
-        pauses=Pauses(RETRY_SECONDS),
-        sleep=sleep,
     )
 
 

@@ -13,7 +13,8 @@ from sklearn.datasets import load_digits
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.http import UrllibHttp
-from edgetrain.clients.device.starting import open_participant
+from edgetrain.clients.device.starting import open_training
+from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
@@ -58,14 +59,21 @@ class OpenRuns(Runs):
         data.mkdir()
         np.savez(data / "some.npz", x=digits.images[:EXAMPLES, :, :, None] / 16, y=digits.target[:EXAMPLES])
         over = threading.Event()
-        with open_participant(
-            folder, TASK, data, api=None, only_when=(), http=http, tell=lambda _: None, say=lambda _: None
-        ) as participant:
+        with open_training(
+            folder,
+            data,
+            terms_of_options(TASK),
+            once=True,
+            also_answers=False,
+            http=http,
+            tell=lambda _: None,
+            say=lambda _: None,
+        ) as take_part:
 
             def live() -> None:
                 while not over.wait(PAUSE_SECONDS):
                     try:
-                        participant.once()
+                        take_part()
                     except (ApiUnavailable, ApiRefused, DeviceRefused) as error:
                         say(f"the device receives: {error}")
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import edgetrain
 from edgetrain.clients.device.http import UrllibHttp
-from edgetrain.clients.device.starting import open_participant
+from edgetrain.clients.device.starting import open_training
 from edgetrain.clients.device.terms import Terms
 from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON
 from tests.helpers.matrix.cells import Cell
@@ -41,9 +41,9 @@ def open_devices(stack: ExitStack, devices: Sequence[Path], terms: Terms, client
     def require_success(done):
         assert done.state != "refused", done
 
-    settings = {"api": None, "only_when": (), "terms": terms, "cores": 1, "tell": require_success, "say": print}
+    settings = {"once": True, "also_answers": False, "cores": 1, "tell": require_success, "say": print}
     return [
-        stack.enter_context(open_participant(device, terms.task, clients / client, http=UrllibHttp(), **settings)).once
+        stack.enter_context(open_training(device, clients / client, terms, http=UrllibHttp(), **settings))
         for device, client in zip(devices, CLIENTS, strict=True)
     ]
 

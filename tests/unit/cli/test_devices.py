@@ -400,7 +400,7 @@ def test_training_beside_the_model_begins_when_there_are_examples(cloud, example
     (empty := tmp_path / "empty").mkdir()
     cloud.open_round()
     done = []
-    options = {"api": None, "only_when": (), "once": False, "http": cloud, "tell": done.append, "say": print}
+    options = {"also_answers": True, "http": cloud, "tell": done.append, "say": print}
     with starting.open_training(tmp_path / "device", empty, terms_of_options("toy"), rounds=1, **options) as train:
         with pytest.raises(DataFileInvalid):
             train()

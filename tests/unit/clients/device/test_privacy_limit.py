@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from edgetrain.clients.device.starting import open_participant
+from edgetrain.clients.device.starting import open_training
 from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.training import Trainer
 from edgetrain.clients.shared.audit import AuditLog
@@ -72,16 +72,11 @@ def test_an_infinite_update_is_not_sent_unclipped(client: Client):
 
 @pytest.mark.parametrize(("limit", "examples"), [(None, "9"), (3.0, "1")])
 def test_with_a_limit_the_check_in_has_no_number_of_examples(client: Client, limit: float | None, examples: str):
-    given: dict[str, Any] = {"api": None, "only_when": (), "http": client.cloud, "tell": print, "say": print}
+    given: dict[str, Any] = {"once": True, "also_answers": False, "http": client.cloud, "tell": print, "say": print}
     client.cloud.now = time.time()
-    with open_participant(
-        client.folder / "device",
-        "toy",
-        client.folder / "data",
-        terms=terms_of_options("toy", max_epsilon=limit),
-        **given,
-    ) as participant:
-        participant.once()
+    terms = terms_of_options("toy", max_epsilon=limit)
+    with open_training(client.folder / "device", client.folder / "data", terms, **given) as take_part:
+        take_part()
     assert [query["examples"] for query in client.cloud.queries] == [examples]
 
 

@@ -15,6 +15,7 @@ from edgetrain.clients.device import starting
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.joining import Participant
 from edgetrain.clients.device.keeping import Keeper, KeepOptions
 from edgetrain.clients.device.queue import Queue
 from edgetrain.clients.device.running import Pauses, Runner
@@ -145,20 +146,25 @@ def test_a_device_trains_for_a_year(client: Client, monkeypatch):
     _, terms = terms_of_policy(file, "toy", None)
     done = []
     year = Year(client.cloud, client.folder, partial(start_run, client))
-    participant = starting._participant(
+
+    def watch_participant(**parts) -> Participant:
+        year.roots.append(participant := Participant(**parts))
+        return participant
+
+    monkeypatch.setattr(starting, "DeviceApi", lambda *_, **__: client.api)
+    monkeypatch.setattr(starting, "Participant", watch_participant)
+    training = starting.open_training(
         client.folder / "device",
-        client.api,
-        starting._examples(client.folder / "data", terms, 1, ignore),
+        client.folder / "data",
         terms,
-        only_when=(),
         cores=1,
+        also_answers=True,
+        http=client.cloud,
         tell=lambda one: done.append((year.day, one.state)),
         say=ignore,
-        sleep=year.sleep,
     )
-    year.roots.append(participant)
-    with pytest.raises(Enough):
-        participant.run()
+    with training as take_part, pytest.raises(Enough):
+        take_part(year.sleep)
 
     assert year.find_growth() == {}
     assert limits.DEVICE_AWAY_SECONDS / 2 < year.longest_pause <= limits.DEVICE_AWAY_SECONDS
